@@ -97,6 +97,7 @@ describe("an invalid response exhausts the retry policy and then pauses the invo
     // Only Holdfast's SDK sends these.
     { type: MessageType.RunAttemptFailed, completionId: 1, failure, failures: 1, nextDelayMs: 1 },
     { type: MessageType.Reschedule, target: "inv_1", invokeAt: 1, completionId: 1 },
+    { type: MessageType.AppendList, key: "items", items: [] },
   ];
   const cases: ReadonlyArray<[name: string, misbehave: (attempt: ScriptedAttempt) => void, reason: RegExp]> =
     [

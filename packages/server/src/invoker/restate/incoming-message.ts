@@ -14,6 +14,7 @@ import {
   type SdkMessage,
 } from "@holdfast/protocol";
 
+import { UNKNOWN_TO_RESTATE } from "./outgoing-journal.ts";
 import { hasFutures } from "./protocol-versions.ts";
 import type { RestateFrame } from "./restate-frame.ts";
 
@@ -85,6 +86,6 @@ function isSentBySdks(type: number): boolean {
       return true;
     default:
       // Unknown commands are rejected during decoding.
-      return isCommandType(type) && type !== MessageType.Input && type !== MessageType.Reschedule;
+      return isCommandType(type) && type !== MessageType.Input && !UNKNOWN_TO_RESTATE.has(type);
   }
 }

@@ -4,6 +4,7 @@ import type { JournalEntry } from "@holdfast/engine";
 import {
   decodeMessage,
   encodeMessage,
+  ExtensionType,
   isNotificationType,
   MessageType,
   messageTypeName,
@@ -12,9 +13,10 @@ import {
 import { hasFailureMetadata } from "./protocol-versions.ts";
 
 /** Message types that Restate's SDKs do not support. Sending one would end the attempt. */
-const UNKNOWN_TO_RESTATE: ReadonlySet<number> = new Set([
+export const UNKNOWN_TO_RESTATE: ReadonlySet<number> = new Set([
   MessageType.Reschedule,
   MessageType.RescheduleCompletion,
+  ...Object.values(ExtensionType),
 ]);
 /** Completions that carry the result of a handler, step or promise. */
 const NEEDS_VALUE: ReadonlySet<number> = new Set([
