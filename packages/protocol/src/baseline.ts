@@ -226,6 +226,7 @@ export function waitObjection(now: Outlook, before: Waits): Objection | undefine
 function waitText(wait: string, other = ""): string {
   const colon = wait.indexOf(":");
   const kind = wait.slice(0, colon);
+  if (kind === "event") return `the ${wait.slice(colon + 1)}`;
   if (kind !== "awakeable") return `the ${kind} ${JSON.stringify(wait.slice(colon + 1))}`;
   return other.startsWith(kind) ? "another awakeable" : "an awakeable";
 }

@@ -2,7 +2,20 @@
  * Handles fields that are omitted from an export. Each omitted field is replaced with a marker, and the replay check detects
  * when the handler reads a marker.
  */
-import type { Message, StartMessage } from "@holdfast/protocol";
+import {
+  decodeListRange,
+  decodeReceivedEvent,
+  encodeListRange,
+  encodeReceivedEvent,
+  EVENTS_HEADER,
+  joinBatch,
+  MessageType,
+  splitBatch,
+  type EventHeader,
+  type InputCommand,
+  type Message,
+  type StartMessage,
+} from "@holdfast/protocol";
 
 import { textOf } from "./journals.ts";
 
@@ -15,7 +28,7 @@ const ERROR_FIELD = "holdfast.field.";
 type Fields = Record<string, unknown>;
 type Pairs = ReadonlyArray<readonly [string, string]>;
 
-/** Removes the named fields from messages. Applies to values at any depth, errors, headers and state. */
+/** Removes the named fields from messages. Applies to values at any depth, errors, headers, state, lists and events. */
 export class Omission {
   /** The names that have matched at least one field. */
   readonly found: Set<string> = new Set();
@@ -33,10 +46,40 @@ export class Omission {
     return true;
   }
 
-  from(message: Message): Message {
-    // Drop the input hash, because a short omitted value could be guessed from it.
+  from(given: Message): Message {
+    const message = given.type === MessageType.Input ? this.#fromBatch(given) : given;
+    if ("result" in message && message.result.kind === "value") {
+      const value = this.#fromWrapped(message.type, message.result.value);
+      if (value !== undefined) return { ...message, result: { kind: "value", value } } as Message;
+    }
+    // Drop the hashes, because a short omitted value could be guessed from them.
     const { inputHash: _hash, ...rest } = message as Message & { inputHash?: number };
-    return this.#fromPart(rest) as Message;
+    return this.#fromPart(
+      message.type === MessageType.ReadList ? { ...rest, cachedHash: 0 } : rest,
+    ) as Message;
+  }
+
+  /** Omits fields from each event of a batch, and corrects the lengths in its header. Returns other inputs unchanged. */
+  #fromBatch(input: InputCommand): InputCommand {
+    const { at, events, values } = batchOf(input);
+    if (values === undefined) return input;
+    const kept = this.#fromPart(values) as Uint8Array[];
+    const header = JSON.stringify(
+      events.map(([name, key, id], index) => [name, key, id, kept[index]?.length]),
+    );
+    return { ...input, value: joinBatch(kept), headers: input.headers.with(at, [EVENTS_HEADER, header]) };
+  }
+
+  /** Handles the completions whose values are inside a binary message. Returns undefined for all other types. */
+  #fromWrapped(type: number, bytes: Uint8Array): Uint8Array | undefined {
+    if (type === MessageType.RequestEventCompletion) {
+      const event = decodeReceivedEvent(bytes);
+      return encodeReceivedEvent({ ...event, value: this.#fromPart(event.value) as Uint8Array });
+    }
+    if (type !== MessageType.ReadListCompletion) return undefined;
+    const range = decodeListRange(bytes);
+    const items = this.#fromPart(range.items) as Uint8Array[];
+    return encodeListRange({ ...range, items, hash: 0, cachedHash: 0 });
   }
 
   #fromPart(part: unknown, name = ""): unknown {
@@ -82,24 +125,42 @@ export class Omission {
   }
 }
 
-/** Maps each stored value that contains a marker to the callback to run when the code reads the marker. */
-const listeners = new WeakMap<Uint8Array, () => void>();
+/**
+ * Maps the memory of each stored value that contains a marker to the callback to run when the code reads the marker. The SDK
+ * decodes an event or a list item from a view of that memory. No two replays share memory.
+ */
+const listeners = new WeakMap<ArrayBufferLike, () => void>();
 
 /** Calls `onRead` when a replay of these messages reads an omitted field. The replay's codec must call `guardMarks`. */
 export function watchMarks(part: object, onRead: () => void): void {
+  if (isEditedBatch(part) && marksIn(part.value) > 0) onRead();
   for (const [name, value] of Object.entries(part) as Array<[string, unknown]>) {
     if (value instanceof Uint8Array) {
-      if (marksIn(value) > 0) listeners.set(value, onRead);
+      if (marksIn(value) > 0) listeners.set(value.buffer, onRead);
     } else if (name === "headers" || name === "metadata") {
       if ((value as Pairs).some(([, text]) => text.includes(MARK_TEXT))) guard(part, name, value, onRead);
     } else if (isRecord(value)) watchMarks(value, onRead);
   }
 }
 
+/** The SDK copies the events of an edited batch, so their markers cannot be watched. */
+function isEditedBatch(part: object): part is InputCommand {
+  if (!("type" in part) || part.type !== MessageType.Input) return false;
+  const { lengths, values } = batchOf(part as InputCommand);
+  return lengths.length > 0 && values === undefined;
+}
+
+function batchOf({ headers, value }: InputCommand) {
+  const at = headers.findIndex(([name]) => name === EVENTS_HEADER);
+  const events = JSON.parse(headers[at]?.[1] ?? "[]") as EventHeader[];
+  const lengths = events.flatMap(([, , , bytes]) => bytes ?? []);
+  return { at, events, lengths, values: lengths.length === 0 ? undefined : splitBatch(value, lengths) };
+}
+
 /** Returns `value`, which was decoded from `bytes`, with each marker replaced by a getter. */
 export function guardMarks(value: unknown, bytes: Uint8Array): unknown {
-  const onRead = listeners.get(bytes);
-  if (onRead === undefined) return value;
+  const onRead = listeners.get(bytes.buffer);
+  if (onRead === undefined || marksIn(bytes) === 0) return value;
   let guarded = 0;
   const visit = (part: unknown): void => {
     if (!isRecord(part)) return;

@@ -150,6 +150,12 @@ function breakingChanges(tables: Tables, service: ServiceManifest): string[] {
       changes.push(
         `handler ${service.name}/${handler.name} would change from ${handler.kind} to ${now.kind}`,
       );
+    } else {
+      const subject = `handler ${service.name}/${handler.name} would no longer`;
+      for (const event of handler.on ?? [])
+        if (now.on?.includes(event) !== true) changes.push(`${subject} subscribe to the event "${event}"`);
+      // Open batches and queued invocations already have an array as their input.
+      if (handler.batch !== undefined && now.batch === undefined) changes.push(`${subject} accept batches`);
     }
   }
   return changes;

@@ -7,7 +7,11 @@ import { isCommandType, MessageType, type StartMessage } from "@holdfast/protoco
 import type { Invocation, JournalEntry } from "../rows.ts";
 
 /** Results that may have arrived while no attempt was running, even if they have the same timestamp as the last command. */
-const FROM_OUTSIDE: ReadonlySet<number> = new Set([MessageType.Signal, MessageType.GetPromiseCompletion]);
+const FROM_OUTSIDE: ReadonlySet<number> = new Set([
+  MessageType.Signal,
+  MessageType.GetPromiseCompletion,
+  MessageType.RequestEventCompletion,
+]);
 
 /** Sets `passedEntries` and `givenEntries`. `journal` holds the entries that the attempt starts with. */
 export function tellOfPassed(

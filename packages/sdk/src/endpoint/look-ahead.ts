@@ -110,10 +110,16 @@ export class LookAheadRun {
   }
 
   /**
-   * Returns the wait identifier of an operation, if it has one. Recorded promise waits are omitted, because the replay has
-   * already compared them.
+   * Returns the wait identifier of an operation, if it has one. Recorded waits for promises and events are omitted, because
+   * the replay has already compared them.
    */
   #waitOf({ kind, name, awaits }: Operation): readonly string[] {
+    if (kind === "waitFor") {
+      const request = this.#session.namedSignals.requests.get(name);
+      return request?.kind === "completion" && this.#engine.recordedOpen.has(request.id)
+        ? []
+        : [`event:${name}`];
+    }
     if (awaits.kind === "named signal") return [signalWait(name)];
     if (awaits.kind === "signal") return [awakeableWait(awaits.index)];
     return kind === "promise" && !this.#engine.recordedOpen.has(awaits.id) ? [`promise:${name}`] : [];

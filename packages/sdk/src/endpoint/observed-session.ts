@@ -27,7 +27,7 @@ export class ObservedSession extends Session {
   readonly replayedSleeps: Array<{ readonly recorded: SleepCommand; readonly issued: SleepCommand }> = [];
   /** The first step or call that is not in the journal, excluding clock reads. */
   firstNewWork: NewCommand | undefined = undefined;
-  /** The first new send, if it precedes `firstNewWork`. */
+  /** The first new send or event, if it precedes `firstNewWork`. */
   firstNewSend: NewCommand | undefined = undefined;
   #operations: Operation[] = [];
 
@@ -67,7 +67,8 @@ export class ObservedSession extends Session {
     if (entry !== undefined && this.peekRecorded() === undefined && this.firstNewWork === undefined) {
       const located = (): NewCommand => ({ command, trace: traceOf(entry), method: entry.name });
       if (isWork) this.firstNewWork = located();
-      else if (command.type === MessageType.OneWayCall) this.firstNewSend ??= located();
+      else if (command.type === MessageType.OneWayCall || command.type === MessageType.EmitEvent)
+        this.firstNewSend ??= located();
     }
     const recorded = super.issue(command, entry);
     if (

@@ -26,6 +26,7 @@ export function risksOf(engine: ReleaseSource, legs: readonly Leg[]): readonly s
     ...moving.flatMap(repairedHandlers),
     ...moving.flatMap((leg) => changedContracts(tables, leg)),
     ...moving.flatMap((leg) => changedSchedules(tables, leg)),
+    ...moving.flatMap((leg) => lostSubscriptions(tables, leg)),
     ...changedCallees(engine, moving),
     ...affectedHandlers(moving),
   ];
@@ -99,6 +100,22 @@ function changedSchedules(tables: Tables, { history: { service, current }, targe
         `The schedule ${declaredScheduleName(service, handler, now.name)} has different timing, input or options on ${target.info.name}.`,
       ];
     }),
+  );
+}
+
+function lostSubscriptions(
+  tables: Tables,
+  { history: { service, current }, target }: Leg,
+): readonly string[] {
+  return (serviceOn(tables, current, service)?.handlers ?? []).flatMap(
+    ({ name: handler, on = [], batch }) => {
+      const then = handlerOn(tables, target, { service, handler });
+      const lost = on.filter((event) => then?.on?.includes(event) !== true);
+      return [
+        ...(lost.length === 0 ? [] : [`subscribe to ${listOf(lost)}`]),
+        ...(batch !== undefined && then !== undefined && then.batch === undefined ? ["accept batches"] : []),
+      ].map((what) => `${service}/${handler} does not ${what} on ${target.info.name}.`);
+    },
   );
 }
 
