@@ -108,5 +108,6 @@ export type {
   StateChangeResponse,
   StateInfo,
   StateKeyInfo,
+  StepOutput,
   VersionInfo,
 } from "@holdfast/protocol";

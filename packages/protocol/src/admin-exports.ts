@@ -30,6 +30,7 @@ export type {
   InvokedBy,
   JournalEntryInfo,
   OpenDecision,
+  StepOutput,
   ValuePreview,
   WaitInfo,
 } from "./admin/invocations.ts";

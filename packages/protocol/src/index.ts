@@ -444,16 +444,17 @@ export {
   encodeListRange,
   encodeReceivedEvent,
 } from "./extension-codec.ts";
-export type {
-  AppendListCommand,
-  EmitEventCommand,
-  ExtensionCommand,
-  ListRange,
-  ReadListCommand,
-  RequestEventCommand,
-  StepOutputMessage,
-  StreamWrite,
-  WriteStreamCommand,
+export {
+  ExtensionType,
+  type AppendListCommand,
+  type EmitEventCommand,
+  type ExtensionCommand,
+  type ListRange,
+  type ReadListCommand,
+  type RequestEventCommand,
+  type StepOutputMessage,
+  type StreamWrite,
+  type WriteStreamCommand,
 } from "./extension-messages.ts";
 export {
   STREAM_BYTES_MAX,

@@ -26,7 +26,7 @@ export const TIME_WORDS: Readonly<Record<TimeKind, string>> = {
   retry: "retry delays",
   queue: "queue and limits",
   call: "calls",
-  decision: "promises and signals",
+  decision: "promises, signals and events",
   sleep: "sleeps",
   paused: "paused",
   other: "outside steps",
@@ -76,6 +76,7 @@ const BY_COMMAND: Readonly<Record<string, Cover>> = {
   Call: "call",
   AttachInvocation: "call",
   GetPromise: "decision",
+  RequestEvent: "decision",
   Sleep: "sleep",
 };
 

@@ -12,12 +12,13 @@ import type {
   InvocationCounts,
   InvocationDetail,
   InvocationFilter,
-  JournalsOptions,
   InvocationSort,
   InvocationSummary,
   JournalEntryInfo,
+  JournalsOptions,
   Page,
   SortDirection,
+  StepOutput,
   Tags,
 } from "@holdfast/protocol";
 import { formatTagFilter } from "@holdfast/protocol";
@@ -161,6 +162,11 @@ export class InvocationAdmin implements ActionMethods {
   async payload(id: string, index: number): Promise<Uint8Array> {
     const response = await this.#transport.send(["invocations", id, "journal", String(index)]);
     return new Uint8Array(await response.arrayBuffer());
+  }
+
+  /** Returns the newest stream items of each running step. Requires the operator role. */
+  async stepOutput(id: string): Promise<readonly StepOutput[]> {
+    return (await this.#transport.json<{ items: StepOutput[] }>(["invocations", id, "step-output"])).items;
   }
 
   /** Cancels an invocation. The handler's next wait throws, so that the handler can clean up. */

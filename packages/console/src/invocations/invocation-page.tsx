@@ -204,6 +204,8 @@ function factsOf(detail: InvocationDetail, now: number): readonly Fact[] {
         : undefined,
     ],
     ["Outbox row", invokedBy?.kind === "outbox" ? invokedBy.row : undefined],
+    ["Event", named(invokedBy?.kind === "event" ? `${invokedBy.name} (${invokedBy.eventId})` : undefined)],
+    ["Streams", named(detail.streams?.map(({ name }) => name).join(", "))],
     ["Restarted from", restartedFrom === undefined ? undefined : <Link id={restartedFrom} />],
     ["Restarted as", detail.restartedAs === undefined ? undefined : <Link id={detail.restartedAs} />],
     ["Outgoing calls", callees.length === 0 ? undefined : <Called by={detail} />],

@@ -38,6 +38,11 @@ const WORDS: Readonly<Record<string, readonly [what: string, fill: Fill]>> = {
   OneWayCall: ["send", "call"],
   AttachInvocation: ["attach", "call"],
   GetPromise: ["promise", "ask"],
+  RequestEvent: ["wait for event", "ask"],
+  EmitEvent: ["send event", "call"],
+  WriteStream: ["write to stream", "done"],
+  AppendList: ["append to list", "done"],
+  ReadList: ["read list", "done"],
 };
 
 const WAIT_FILLS: Readonly<Partial<Record<WaitInfo["kind"], Fill>>> = {

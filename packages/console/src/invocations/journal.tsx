@@ -23,6 +23,7 @@ import { Moment } from "../parts/names.tsx";
 import { EntryValue } from "./entry-value.tsx";
 import { journalRows, type JournalRow } from "./journal-rows.ts";
 import type { Restart } from "./run-again.tsx";
+import { LiveOutput, useStepOutput } from "./step-output.tsx";
 import { useEntries } from "./use-entries.ts";
 
 type JournalProps = {
@@ -100,11 +101,17 @@ type RowsProps = {
 };
 
 function Rows({ detail, entries, scale, now, ...rest }: RowsProps): JSX.Element {
+  const outputs = useStepOutput(detail);
   return (
     <ol class="journal">
       {journalRows(detail, entries).map((row) => (
         <li key={row.key}>
           <Row id={detail.id} row={row} scale={scale} now={now} {...rest} />
+          {outputs
+            .filter(({ completionId }) => row.to === undefined && completionId === row.command?.completionId)
+            .map((output) => (
+              <LiveOutput key={JSON.stringify(output.stream)} output={output} />
+            ))}
         </li>
       ))}
     </ol>
@@ -166,6 +173,9 @@ function Inside({ id, row, scale, now, onRestart }: RowProps): JSX.Element {
         {command !== undefined && command.attempt > 0 && <span>attempt {command.attempt}</span>}
         {command?.callSite !== undefined && <code>{shownLine(command.callSite)}</code>}
         {command?.detail !== undefined && <Name>{command.detail}</Name>}
+        {(command?.type === "ReadList" || command?.type === "RequestEvent") && (
+          <Name>{outcome?.detail ?? ""}</Name>
+        )}
         {command?.cause !== undefined && <span>by {shownLine(command.cause)}</span>}
       </p>
       {command?.executions !== undefined && <Executions step={command} />}

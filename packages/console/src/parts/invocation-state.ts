@@ -24,8 +24,12 @@ export function stateOf({
   status,
   result,
   reason,
-}: Pick<InvocationSummary, "status" | "result" | "reason">): State {
+  waitingFor,
+}: Pick<InvocationSummary, "status" | "result" | "reason" | "waitingFor">): State {
   if (status === "completed") return result === "failure" ? FAILED : DONE;
+  // Promises and events share one wait reason.
+  const wait = waitingFor?.find(({ kind }) => kind === "event" || kind === "promise" || kind === "awakeable");
+  if (reason?.kind === "decision" && wait?.kind === "event") return { word: "Awaiting event", mark: "ask" };
   return reason === undefined ? RUNS : waitState(reason.kind);
 }
 

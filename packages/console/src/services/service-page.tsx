@@ -185,7 +185,10 @@ function Handler({ service, handler }: HandlerProps): JSX.Element {
 function optionsOf(handler: HandlerInfo): readonly Fact[] {
   const { initialIntervalMs, factor, maxIntervalMs, maxAttempts, onMaxAttempts } = handler.retryPolicy;
   const growth = factor === 1 ? "" : `, ×${factor} up to ${formatDuration(maxIntervalMs)}`;
+  const { on, batch } = handler;
   return [
+    ["Events", on?.join(", ")],
+    ["Batches", batch && `up to ${counted(batch.size, "event")} within ${formatDuration(batch.withinMs)}`],
     ["Retry interval", `${formatDuration(initialIntervalMs)}${growth}`],
     [
       "Retry limit",

@@ -1,5 +1,6 @@
 /** Admin API bodies for deployments and services. */
 
+import type { BatchRule } from "../events.ts";
 import type { HandlerDurations, RetryPolicy, Versioning } from "../handler-options.ts";
 import type { EndpointManifest, HandlerKind, ServiceKind } from "../manifest.ts";
 
@@ -112,6 +113,9 @@ export type HandlerInfo = Omit<HandlerDurations, "workflowRetentionMs"> & {
   /** Set if the handler verifies signatures, and therefore needs no ingress token. */
   readonly verifies?: true;
   readonly idempotencyHeader?: string;
+  /** The names of the events that start the handler. */
+  readonly on?: readonly string[];
+  readonly batch?: BatchRule;
   readonly outputSchema?: unknown;
   readonly promises?: Readonly<Record<string, unknown>>;
   readonly workflowRetentionMs?: number;

@@ -2,6 +2,7 @@
 
 import type { InvocationStatus, WaitReason } from "../invocation-filter.ts";
 import type { QueueOptions } from "../queue-options.ts";
+import type { StreamName } from "../streams.ts";
 import type { Tags } from "../tags.ts";
 
 /** A failure, as it is shown to operators. */
@@ -281,6 +282,19 @@ export type InvocationDetail = InvocationSummary & {
   }>;
   /** The total number of callees. Present only if `callees` is truncated. */
   readonly calleeCount?: number;
+  /** The streams that the invocation has written to. Absent if there are none. */
+  readonly streams?: readonly StreamName[];
   readonly retentionUntil?: string;
   readonly headers?: ReadonlyArray<readonly [name: string, value: string]>;
+};
+
+/** The newest items that the current execution of a running step has written to one stream. */
+export type StepOutput = {
+  /** The `completionId` of the step's journal entry. */
+  readonly completionId: number;
+  readonly stream: StreamName;
+  /** Oldest first. An encrypted item has only its size. */
+  readonly items: ReadonlyArray<ValuePreview & { readonly encrypted?: true }>;
+  /** True if earlier items are omitted. */
+  readonly truncated: boolean;
 };

@@ -43,6 +43,7 @@ import { listDecisions, settleAwakeable } from "./invocations/decisions.ts";
 import { getFailures } from "./invocations/failures.ts";
 import { getInvocationCounts } from "./invocations/invocation-counts.ts";
 import { getInvocation, getJournal, getPayload, listInvocations } from "./invocations/invocations.ts";
+import { getStepOutput } from "./invocations/step-output.ts";
 import * as kafka from "./kafka-routes.ts";
 import { deleteLimitRule, listLimitRules, pauseLimitRule, resumeLimitRule } from "./limit-rules.ts";
 import { getMetrics } from "./metrics-route.ts";
@@ -151,6 +152,7 @@ export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("DELETE", "/invocations/bulk/:id", stopBulk)
   .on("GET", "/invocations/:id", getInvocation)
   .on("GET", "/invocations/:id/tree", getCallTree)
+  .on("GET", "/invocations/:id/step-output", getStepOutput)
   .on("GET", "/invocations/:id/journal", getJournal)
   .on("GET", "/invocations/:id/journal/:index", getPayload)
   .on("PATCH", "/invocations/:id/purge-journal", asAdminRoute(patchesInvocation("purge-journal")))

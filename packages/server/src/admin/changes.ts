@@ -111,6 +111,14 @@ class Watch {
 
 /** Returns a fingerprint that changes whenever something happens to the invocation. */
 function shapeOf(row: Readonly<Invocation>): string {
-  const { status, modifiedAt, attempt, journalLength, retryCount, events } = row;
-  return [status, modifiedAt, attempt, journalLength, retryCount, events.at(-1)?.at].join(" ");
+  const { status, modifiedAt, attempt, journalLength, retryCount, events, extras } = row;
+  return [
+    status,
+    modifiedAt,
+    attempt,
+    journalLength,
+    retryCount,
+    events.at(-1)?.at,
+    extras?.streams?.length,
+  ].join(" ");
 }

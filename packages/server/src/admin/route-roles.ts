@@ -61,6 +61,7 @@ const VIEWER = [
 
 const OPERATOR = [
   "GET /invocations/{id}/journal/{index}",
+  "GET /invocations/{id}/step-output",
   "POST /cluster/hand-over",
   "POST /incidents/{id}/acknowledge",
   "POST /incidents/{id}/unacknowledge",

@@ -34,6 +34,11 @@ const NO_STREAM = "0-0";
 const POSITION = /^([0-9a-z]{1,11})-(\d{1,15})$/;
 const NONE: readonly StoredStreamEvent[] = [];
 
+/** Returns the value of `after` with which a feed starts at an offset. */
+export function streamPosition(createdAt: number, offset: number): string {
+  return `${createdAt.toString(36)}-${offset}`;
+}
+
 export class StreamFeed {
   readonly #engine: FeedEngine;
   readonly #request: StreamRequest;
@@ -76,7 +81,7 @@ export class StreamFeed {
   /** The value of `after` with which a new feed would continue from here. */
   get position(): string {
     if (this.#isOver) return STREAM_END_ID;
-    return this.#createdAt === undefined ? NO_STREAM : `${this.#createdAt.toString(36)}-${this.#offset}`;
+    return this.#createdAt === undefined ? NO_STREAM : streamPosition(this.#createdAt, this.#offset);
   }
 
   /** True once a feed for one invocation has returned its `end` event. */

@@ -8,9 +8,11 @@
 
 import type { Tables } from "@holdfast/engine";
 import {
+  decodeListRange,
+  decodeReceivedEvent,
   isCommandType,
-  messageTypeName,
   MessageType,
+  messageTypeName,
   type Command,
   type Failure,
   type Header,
@@ -124,6 +126,12 @@ type Plain = Exclude<
 function plainFields(message: Plain, form: JsonForm): Fields {
   return {
     ...("key" in message ? { key: message.key } : {}),
+    ...("event" in message ? { event: message.event } : {}),
+    ...("scope" in message && message.scope !== "" ? { scope: message.scope } : {}),
+    ...("items" in message && form === "whole" ? { items: message.items.map(bytesOf) } : {}),
+    ...(message.type === MessageType.EmitEvent
+      ? { event_id: message.id || null, ...payload("payload", message.value, form) }
+      : {}),
     ...("awakeableId" in message ? { id: message.awakeableId } : {}),
     ...("target" in message ? targetFields(message.target) : {}),
     ...("invokeAt" in message ? { invoke_time: message.invokeAt } : {}),
@@ -191,6 +199,14 @@ function calleeFields({ journal, tables }: Entry, message: CallMessage, form: Js
 function completionFields(type: number, result: NotificationResult): Fields {
   if (result.kind === "invocation-id") return { invocation_id: result.id };
   if (result.kind === "state-keys") return { state_keys: result.keys };
+  if (result.kind === "value" && type === MessageType.RequestEventCompletion) {
+    const { id, value } = decodeReceivedEvent(result.value);
+    return { event_id: id, result: { Success: bytesOf(value) } };
+  }
+  if (result.kind === "value" && type === MessageType.ReadListCompletion) {
+    const { from, to, length } = decodeListRange(result.value);
+    return { from, to, length };
+  }
   return type === MessageType.SleepCompletion ? {} : { result: resultOf(result) };
 }
 

@@ -158,6 +158,7 @@ function show(detail: InvocationDetail, audit: readonly AuditEntry[], out: Outpu
           .join(", "),
     ],
     ["Idempotency key", detail.idempotencyKey],
+    ["Streams", detail.streams?.map(({ name }) => shownLine(name)).join(", ")],
     ["Restarted from", detail.restartedFrom],
     ["Restarted as", detail.restartedAs],
     ["Cancellation", detail.cancelRequested === true ? "requested" : undefined],

@@ -46,6 +46,10 @@ function show(service: ServiceInfo, rules: readonly LimitRuleInfo[], ingressUrl:
     ["Public", service.public ? "yes" : "no (only other handlers can call it)"],
     ["Newest versioning", taking.length === 0 ? undefined : taking.join(", ")],
     ["Description", documentation],
+    ...handlers.map(({ name: handler, on, batch }) => {
+      const batches = batch && `, in batches of up to ${batch.size} within ${formatDuration(batch.withinMs)}`;
+      return [`Events of ${handler}`, on && on.join(", ") + (batches ?? "")] as const;
+    }),
     ...rules.map((rule) =>
       rule.concurrency === 0 && !rule.disabled
         ? (["Pause", { text: pauseLine(rule), style: "yellow" }] as const)

@@ -82,6 +82,8 @@ function handlerInfo(engine: EngineAccess, row: ServiceRow, handler: HandlerMani
     ...(handler.isRaw === true ? { raw: true, inputContentType: "*/*" } : {}),
     ...(handler.verifies === true ? { verifies: true } : {}),
     ...(idempotencyHeader === undefined ? {} : { idempotencyHeader }),
+    ...(handler.on === undefined ? {} : { on: handler.on }),
+    ...(handler.batch === undefined ? {} : { batch: handler.batch }),
     ...(outputSchema === undefined ? {} : { outputSchema }),
     ...(promises === undefined ? {} : { promises }),
     ...durationsOf(handler, settings),

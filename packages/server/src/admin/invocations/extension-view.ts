@@ -6,6 +6,7 @@ import {
   MessageType,
   type CompletionNotification,
   type ExtensionCommand,
+  type JournalMessage,
   type ValuePreview,
 } from "@holdfast/protocol";
 
@@ -43,6 +44,21 @@ export function showExtensionResult({ type, result }: CompletionNotification): S
   return { detail: from === to ? `no items of ${length}` : `items ${from + 1} to ${to} of ${length}` };
 }
 
+/** Returns the user's value in an entry that does not store it as a plain value. A list read must include its items. */
+export function extensionPayload(message: JournalMessage): Uint8Array | undefined {
+  if ("items" in message) return joinedItems(message.items);
+  if (!("result" in message) || message.result.kind !== "value") return undefined;
+  const { value } = message.result;
+  if (message.type === MessageType.RequestEventCompletion) return decodeReceivedEvent(value).value;
+  if (message.type !== MessageType.ReadListCompletion) return undefined;
+  const { items } = decodeListRange(value);
+  return items.length === 0 ? Buffer.from("[]") : joinBatch(items);
+}
+
+function joinedItems(items: readonly Uint8Array[]): Uint8Array {
+  return items.length > 1 ? joinBatch(items) : (items[0] ?? new Uint8Array(0));
+}
+
 function previewOfItems(items: readonly Uint8Array[]): ValuePreview {
-  return previewOf(items.length === 1 && items[0] !== undefined ? items[0] : joinBatch(items));
+  return previewOf(joinedItems(items));
 }

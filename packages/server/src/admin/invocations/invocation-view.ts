@@ -3,6 +3,7 @@
 import {
   newestFailure,
   nextRetryOf,
+  splitStreamKey,
   type Invocation,
   type InvocationEvent as EngineEvent,
   type Target,
@@ -93,10 +94,12 @@ export async function detailOf(
 ): Promise<InvocationDetail> {
   const summary = summaryOf(context, row, DETAILED);
   const events = row.events.map(eventInfo);
+  const streams = row.extras?.streams?.map(({ key }) => splitStreamKey(key));
   const rest = {
     journalKept: row.journalLength > 0,
     journalBytes: row.journalBytes,
     breaks: row.breaks.map(({ why, from, to }) => ({ why, from: iso(from), ...at("to", to) })),
+    ...(streams === undefined ? {} : { streams }),
     ...at("retentionUntil", row.keptUntil),
   };
   const { lastFailure } = summary;

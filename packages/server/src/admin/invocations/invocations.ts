@@ -1,5 +1,6 @@
 /** The `/invocations` routes: lists, and single invocations with their journals. */
 
+import { withListItems } from "@holdfast/engine";
 import {
   HoldfastError,
   INVOCATION_SORTS,
@@ -19,6 +20,7 @@ import { param, queryCount, readQuery, type AdminAnswer, type AdminExchange } fr
 import { detailTo, shownTo } from "../payloads.ts";
 import { blockedBy } from "./blocking-chain.ts";
 import { openDecisions } from "./decisions.ts";
+import { extensionPayload } from "./extension-view.ts";
 import { requireInvocation, withWholeIds } from "./invocation-lookup.ts";
 import { FILTER_NAMES, findPage, readQueryFilter } from "./invocation-search.ts";
 import { detailOf, summaryOf, waitContextOf } from "./invocation-view.ts";
@@ -119,12 +121,13 @@ export function getPayload(exchange: AdminExchange): AdminAnswer | undefined {
     throw invalid(`the journal entry index must be between 0 and ${row.journalLength - 1}`, {
       field: "index",
     });
-  const message = decodeEntry(entry);
+  const message = decodeEntry(withListItems(engine.tables, entry));
   const result = message !== undefined && "result" in message ? message.result : undefined;
   if (result?.kind === "failure")
     return { body: { ...result.failure, metadata: Object.fromEntries(result.failure.metadata ?? []) } };
   const holder = result ?? message ?? {};
-  const value = "value" in holder ? holder.value : "parameter" in holder ? holder.parameter : undefined;
+  const plain = "value" in holder ? holder.value : "parameter" in holder ? holder.parameter : undefined;
+  const value = (message && extensionPayload(message)) ?? plain;
   if (!(value instanceof Uint8Array))
     throw invalid(`entry ${index} has neither a value nor a failure`, { field: "index" });
   sendBytes(res, 200, "application/octet-stream", [value]);

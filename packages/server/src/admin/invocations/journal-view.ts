@@ -110,7 +110,8 @@ export class JournalView {
     for (const id of completionIdsOf(command)) {
       const completion = this.#orphans.get(id);
       if (completion === undefined) continue;
-      completion.detail = completes(index, command.name ?? describe(command).name);
+      if (command.type !== MessageType.ReadList && command.type !== MessageType.RequestEvent)
+        completion.detail = completes(index, command.name ?? describe(command).name);
       this.#orphans.delete(id);
     }
   }
@@ -151,11 +152,12 @@ export class JournalView {
   }
 
   #showCompletion(view: Entry, message: Completion, entry: JournalEntry): void {
-    Object.assign(view, showExtensionResult(message) ?? showResult(message.result));
+    const extension = showExtensionResult(message);
+    Object.assign(view, extension ?? showResult(message.result));
     view.completionId = message.completionId;
     const command = this.#complete(message, { entry, index: view.index });
     if (command === undefined) this.#orphans.set(message.completionId, view);
-    else view.detail = completes(command.index, command.name);
+    else view.detail = extension?.detail ?? completes(command.index, command.name);
   }
 
   /** Marks the matching command as completed and returns it, if it is one of these entries. */

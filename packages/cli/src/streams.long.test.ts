@@ -1,0 +1,89 @@
+/** Tests what the CLI and the admin API show of streams, lists and events. */
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { event, handler, object, service, type Context } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
+
+import { CommandHarness } from "./testing/command-harness.ts";
+
+const said = event<string>("said");
+const chat = object("chat", {
+  hear: handler({ on: said }, async (ctx, text) => ctx.state.list("history").append(text)),
+  rename: async (ctx, title: string) => ctx.state.set("title", title),
+  say: async (ctx, text: string) => ctx.emit(said, text, { key: ctx.key }),
+  history: (ctx) => ctx.state.list("history").read(),
+});
+const gate = { current: Promise.withResolvers<void>() };
+const jobs = service("jobs", {
+  wait: async (ctx: Context) => {
+    ctx.emit(event("asked"), "secret", { key: "k", id: "e1" });
+    return await ctx.waitFor(event("asked"), "k");
+  },
+  flood: (ctx: Context) =>
+    ctx.run("print", async (step) => {
+      for (let line = 1; line <= 3_000; line++) step.stream("flood").write(line);
+      await gate.current.promise;
+    }),
+});
+const harness = await CommandHarness.open([chat, jobs]);
+const { text, json, lines } = harness.commands;
+const { admin } = harness.client;
+const listsOf = async (key: string) => (await admin.state.get("chat", key)).lists;
+
+describe("lists", () => {
+  it("are shown with the state, and deleted only if the whole state is cleared", async () => {
+    for (const word of ["a", "b"]) await harness.client.call(chat.say, "ada", word);
+    await until(async () => (await listsOf("ada"))?.[0].length === 2);
+    assert.match(await text("state", "get", "chat/ada"), /history +2 +\d+/);
+    assert.equal((await lines("state", "list", "chat"))[0].lists, 1);
+    assert.match(JSON.stringify(await admin.search("ada")), /"key":"ada"/);
+    await harness.client.call(chat.rename, "ada", "Plans");
+    await text("state", "clear", "chat/ada", "title");
+    await admin.state.replace("chat", "ada", { entries: {} });
+    assert.deepEqual(await harness.client.call(chat.history, "ada"), ["a", "b"]);
+    const [read] = (await admin.invocations.list({ handler: "history" })).items;
+    await text("state", "clear", "chat/ada", "--yes");
+    await harness.server.kill();
+    await harness.start(harness.data);
+    assert.equal((await json("state", "get", "chat/ada")).lists, undefined);
+    assert.match(await text("invocations", "describe", read.id), /items 1 to 2 of 2/);
+    assert.match(await text("invocations", "describe", read.id, "--entry", "2"), /"a",\s*"b"/);
+  });
+});
+
+describe("events", () => {
+  it("are shown for their subscribers", async () => {
+    assert.match(await text("services", "describe", "chat"), /Events of hear +said/);
+  });
+
+  it("are shown in journals, and only the whole form of an entry has the payload", async () => {
+    const { invocationId: id } = await harness.client.send(jobs.wait);
+    await text("invocations", "attach", id);
+    assert.equal((await text("invocations", "describe", id, "--entry", "3")).trim(), '"secret"');
+    const sql = `SELECT entry_json, entry_lite_json FROM sys_journal WHERE id = '${id}' ORDER BY "index"`;
+    const [, sent, , received] = await lines("sql", sql);
+    const payload = [...Buffer.from('"secret"')];
+    const fields = { key: "k", event: "asked", event_id: "e1" };
+    assert.deepEqual(JSON.parse(sent.entry_lite_json).Command.EmitEvent, fields);
+    assert.deepEqual(JSON.parse(sent.entry_json).Command.EmitEvent.payload, payload);
+    assert.deepEqual(
+      JSON.parse(received.entry_json).Notification.Completion.RequestEvent.result.Success,
+      payload,
+    );
+  });
+});
+
+describe("streams", () => {
+  it("show only the newest output of a running step", async () => {
+    const { invocations } = harness.client.admin;
+    const { invocationId: id } = await harness.client.send(jobs.flood);
+    await until(async () => (await invocations.stepOutput(id))[0]?.items.at(-1)?.json === 3_000);
+    const [{ items, truncated, stream }] = await invocations.stepOutput(id);
+    assert.deepEqual([items.length, items[0].json, truncated, stream], [500, 2_501, true, { name: "flood" }]);
+    gate.current.resolve();
+    await text("invocations", "attach", id);
+    assert.deepEqual(await invocations.stepOutput(id), []);
+    assert.match(await text("invocations", "describe", id), /Streams +flood/);
+  });
+});

@@ -1,0 +1,68 @@
+/**
+ * `GET /invocations/{id}/step-output`: returns the newest output of the running steps. Each response is complete and bounded,
+ * so a client keeps no state, and withdrawn output is absent from the next response.
+ */
+import { splitStreamKey, type StreamRow } from "@holdfast/engine";
+import { HoldfastError, type StepOutput } from "@holdfast/protocol";
+
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import { StreamFeed, streamPosition } from "../../engine/stream-feed.ts";
+import { param, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
+import { previewOf } from "../value-preview.ts";
+import { requireInvocation } from "./invocation-lookup.ts";
+
+/** The number of pages that are read from the end of each stream. A page has up to 256 entries or about 16 KiB. */
+const PAGES_READ = 8;
+/** The maximum number of items per step and stream. */
+const ITEMS_MAX = 500;
+const ENCRYPTED = Buffer.from('["$encrypted",');
+
+export async function getStepOutput(exchange: AdminExchange): Promise<AdminAnswer> {
+  const { engine } = exchange;
+  readQuery(exchange);
+  const { id, extras } = requireInvocation(engine, param(exchange, "id"));
+  const items: StepOutput[] = [];
+  for (const { key } of extras?.streams ?? []) {
+    const stream = engine.tables.sequences.streams.get(key);
+    if (stream !== undefined) items.push(...(await outputIn(engine, id, key, stream)));
+  }
+  return { body: { items } };
+}
+
+async function outputIn(
+  engine: EngineAccess,
+  invocationId: string,
+  key: string,
+  { writers, pages, next, createdAt }: Readonly<StreamRow>,
+): Promise<readonly StepOutput[]> {
+  const steps = [...(writers.get(invocationId) ?? [])];
+  if (steps.length === 0) return [];
+  const stream = splitStreamKey(key);
+  const from = (pages.at(-PAGES_READ) ?? pages[0])?.first ?? next;
+  const written = new Map(steps.map(([, execution]) => [execution, [] as Uint8Array[]]));
+  const request = { ...stream, invocationId, after: streamPosition(createdAt, from) };
+  const feed = await StreamFeed.open(engine, request, () => {});
+  // A closed feed ends at the entries that it already knows, however fast the step writes.
+  feed.close();
+  try {
+    while (feed.hasMore) {
+      for (const event of feed.take())
+        if (event.type === "item") written.get(event.execution ?? 0)?.push(event.value);
+      await engine.pause();
+    }
+  } catch (error) {
+    // Retention has overtaken the feed. The next request starts at a later page.
+    if (!(error instanceof HoldfastError && error.code === "stream-trimmed")) throw error;
+  }
+  return steps.map(([completionId, execution]) => {
+    const values = written.get(execution) ?? [];
+    // An execution is identified by the offset after its first item.
+    const truncated = execution <= from || values.length > ITEMS_MAX;
+    return { completionId, stream, items: values.slice(-ITEMS_MAX).map(itemOf), truncated };
+  });
+}
+
+function itemOf(value: Uint8Array): StepOutput["items"][number] {
+  const isEncrypted = ENCRYPTED.equals(value.subarray(0, ENCRYPTED.length));
+  return isEncrypted ? { bytes: value.length, encrypted: true } : previewOf(value, true);
+}
