@@ -225,6 +225,22 @@ const state: readonly CommandEntry[] = [
   },
 ];
 
+const streams: readonly CommandEntry[] = [
+  {
+    name: "read",
+    summary: "print the items of a stream as they are written",
+    load: async () => (await import("./commands/streams/read.ts")).read,
+  },
+];
+
+const events: readonly CommandEntry[] = [
+  {
+    name: "send",
+    summary: "send an event to its subscribers and to the invocations that are waiting for it",
+    load: async () => (await import("./commands/events/send.ts")).send,
+  },
+];
+
 const promises: readonly CommandEntry[] = [
   {
     name: "list",
@@ -489,6 +505,8 @@ export const commandGroups: readonly CommandGroup[] = [
       { name: "jobs", summary: "bulk actions on invocations", subcommands: jobs },
       { name: "state", summary: "state of objects and workflows", subcommands: state },
       { name: "promises", summary: "durable promises of workflows", subcommands: promises },
+      { name: "streams", summary: "live output of invocations", subcommands: streams },
+      { name: "events", summary: "events that start and wake invocations", subcommands: events },
       {
         name: "rules",
         summary: "concurrency and rate limits for scopes and handlers",

@@ -5,6 +5,8 @@ import { describe, it } from "node:test";
 import { event, handler, object, service, type Context } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
+import { processEnvironment } from "./environment.ts";
+import { runCommandLine } from "./run.ts";
 import { CommandHarness } from "./testing/command-harness.ts";
 
 const said = event<string>("said");
@@ -14,20 +16,31 @@ const chat = object("chat", {
   say: async (ctx, text: string) => ctx.emit(said, text, { key: ctx.key }),
   history: (ctx) => ctx.state.list("history").read(),
 });
-const gate = { current: Promise.withResolvers<void>() };
+const [flooded, printed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+let executions = 0;
 const jobs = service("jobs", {
   wait: async (ctx: Context) => {
     ctx.emit(event("asked"), "secret", { key: "k", id: "e1" });
     return await ctx.waitFor(event("asked"), "k");
   },
+  build: (ctx: Context) =>
+    ctx.run(
+      "compile",
+      async (step) => {
+        step.stream("build").write((executions += 1) === 1 ? "first\u001b[2J" : { at: new Date(0) });
+        await printed.promise;
+        if (executions === 1) throw new Error("the connection was reset");
+      },
+      { retry: { attempts: 2, initialInterval: "1ms" } },
+    ),
   flood: (ctx: Context) =>
     ctx.run("print", async (step) => {
       for (let line = 1; line <= 3_000; line++) step.stream("flood").write(line);
-      await gate.current.promise;
+      await flooded.promise;
     }),
 });
 const harness = await CommandHarness.open([chat, jobs]);
-const { text, json, lines } = harness.commands;
+const { text, json, lines, refused } = harness.commands;
 const { admin } = harness.client;
 const listsOf = async (key: string) => (await admin.state.get("chat", key)).lists;
 
@@ -53,6 +66,16 @@ describe("lists", () => {
 });
 
 describe("events", () => {
+  it("are sent once per ID", async () => {
+    const send = ["events", "send", "said", '"hello"', "--key", "bob", "--id", "m1"];
+    const [{ invocationId }] = (await json(...send)).started;
+    assert.equal((await json(...send)).status, "PreviouslyAccepted");
+    assert.equal(await text(...send), "m1\n");
+    await text("invocations", "attach", invocationId);
+    assert.deepEqual(await harness.client.call(chat.history, "bob"), ["hello"]);
+    await refused(1, "event-invalid", "events", "send", "said", '"no key"');
+  });
+
   it("are shown for their subscribers", async () => {
     assert.match(await text("services", "describe", "chat"), /Events of hear +said/);
   });
@@ -75,13 +98,35 @@ describe("events", () => {
 });
 
 describe("streams", () => {
+  it("are followed, with a note when printed items are withdrawn", async () => {
+    const { invocationId: id } = await harness.client.send(jobs.build);
+    const read = ["streams", "read", "build", "--invocation", id];
+    let output = "";
+    const terminal = { write: (part) => [(output += part), printed.resolve()] };
+    const environment = {
+      ...processEnvironment(),
+      variables: harness.variables,
+      stdout: terminal,
+      stderr: terminal,
+    };
+    assert.equal(await runCommandLine(read, environment), 0);
+    assert.match(output, /^first.*\nWithdrawn: 1 item .*\n\{"at":.*1970.*\n.* ended: succeeded\n$/);
+    assert.ok(!output.includes("\u001b"));
+    const events = await lines(...read);
+    assert.deepEqual(
+      events.map(({ type }) => type),
+      ["item", "recorded", "end"],
+    );
+    assert.deepEqual(await lines(...read, "--after", events[0].id), events.slice(1));
+  });
+
   it("show only the newest output of a running step", async () => {
     const { invocations } = harness.client.admin;
     const { invocationId: id } = await harness.client.send(jobs.flood);
     await until(async () => (await invocations.stepOutput(id))[0]?.items.at(-1)?.json === 3_000);
     const [{ items, truncated, stream }] = await invocations.stepOutput(id);
     assert.deepEqual([items.length, items[0].json, truncated, stream], [500, 2_501, true, { name: "flood" }]);
-    gate.current.resolve();
+    flooded.resolve();
     await text("invocations", "attach", id);
     assert.deepEqual(await invocations.stepOutput(id), []);
     assert.match(await text("invocations", "describe", id), /Streams +flood/);

@@ -1,0 +1,45 @@
+import { readFlow } from "../../calling/call-options.ts";
+import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { connectTo } from "../../shared/connect-to.ts";
+import { JSON_HELP, readValue } from "../../shared/json-input.ts";
+
+export const send: Command = defineCommand({
+  description: "Prints the event ID as soon as the event is durably stored.",
+  args: [
+    { name: "name", help: "name of the event" },
+    { name: "payload", help: JSON_HELP, optional: true },
+  ],
+  options: {
+    key: {
+      type: "string",
+      value: "KEY",
+      help: "key of the event; the CLI cannot derive it from the payload",
+    },
+    id: {
+      type: "string",
+      value: "ID",
+      help: "events with the same ID are sent once, so the command is safe to retry",
+    },
+    scope: { type: "string", value: "SCOPE", help: "scope of the event, e.g. a tenant" },
+    ...connectionOptions,
+  },
+  examples: [
+    {
+      line: `holdfast events send order/paid '{"order":"4711"}' --key 4711`,
+      help: "start the subscribers, and wake the invocations that are waiting for this key",
+    },
+  ],
+  async run({ args: [name = "", given], options, out, environment }) {
+    const payload = await readValue(given, "payload", environment);
+    const address = { key: options.key, id: options.id, ...readFlow(options) };
+    const sent = await connectTo(options, environment).emit({ name }, payload, address);
+    out.result(sent, () => {
+      out.print(sent.id);
+      if (sent.status === "PreviouslyAccepted") out.note("An event with this ID was already sent.");
+      for (const { service, handler, invocationId } of sent.started)
+        out.note(
+          `Starts ${service}/${handler} ${invocationId === undefined ? "in a batch" : `as ${invocationId}`}`,
+        );
+    });
+  },
+});

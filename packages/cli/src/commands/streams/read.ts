@@ -1,0 +1,71 @@
+import { counted, encodeValue, type StreamEvent } from "@holdfast/protocol";
+
+import { readFlow } from "../../calling/call-options.ts";
+import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { oneInvocation } from "../../invocations/selection.ts";
+import type { Output } from "../../output/output.ts";
+import { connectTo } from "../../shared/connect-to.ts";
+
+export const read: Command = defineCommand({
+  description:
+    "Prints the retained items, one per line, and then new items until Ctrl-C. With --json, prints every event of the stream.",
+  args: [{ name: "name", help: "name of the stream" }],
+  options: {
+    invocation: {
+      type: "string",
+      value: "ID",
+      help: "only the items of this invocation; exit when it completes",
+    },
+    new: { type: "boolean", help: "skip the items that were already written" },
+    after: { type: "string", value: "ID", help: "resume after the stream event with this ID" },
+    scope: { type: "string", value: "SCOPE", help: "scope of the stream" },
+    ...connectionOptions,
+  },
+  examples: [
+    { line: "holdfast streams read build/42", help: "follow a stream" },
+    {
+      line: "holdfast streams read build/42 --invocation inv_1bcDe",
+      help: "print the output of one invocation",
+    },
+  ],
+  async run({ args: [name = ""], options, out, environment }) {
+    const { scope } = readFlow(options);
+    const client = connectTo(options, environment);
+    const given = options.invocation;
+    const invocationId =
+      given === undefined
+        ? undefined
+        : (await client.admin.invocations.get(await oneInvocation(given, { client, out }))).id;
+    const from = options.new === true ? "now" : "start";
+    /** The number of printed items of each open execution. */
+    const printed = new Map<number, number>();
+    for await (const event of client.stream(name, { scope, invocationId, from, after: options.after })) {
+      if (!out.isJson) show(event, printed, out);
+      else
+        out.jsonLine(
+          event.type === "item" ? { ...event, value: JSON.parse(storedText(event.value)) as unknown } : event,
+        );
+    }
+  },
+});
+
+function show(event: StreamEvent, printed: Map<number, number>, out: Output): void {
+  if (event.type === "trimmed") out.note("Earlier items are no longer retained.");
+  else if (event.type === "end") out.note(`${event.invocationId} ended: ${event.outcome}`);
+  else if (event.type === "item") {
+    const { value, execution } = event;
+    if (execution !== undefined) printed.set(execution, (printed.get(execution) ?? 0) + 1);
+    out.printText(typeof value === "string" ? value.replace(/\n$/, "") : storedText(value));
+  } else {
+    const count = printed.get(event.execution);
+    printed.delete(event.execution);
+    if (event.type === "withdrawn" && count !== undefined)
+      out.note(
+        `Withdrawn: ${counted(count, "item")} from a step of ${event.invocationId} that failed or was interrupted.`,
+      );
+  }
+}
+
+function storedText(value: unknown): string {
+  return new TextDecoder().decode(encodeValue(value)) || "null";
+}
