@@ -118,21 +118,8 @@ export class Client {
   readonly #transport: Transport;
 
   constructor(options: ConnectOptions) {
-    const send = options.fetch ?? defaultFetch;
-    if (typeof send !== "function") throw new TypeError("connect: fetch must be a function.");
-    const headers = options.headers ?? {};
-    const transport = (urls: string | readonly string[], token: string | undefined): Transport => {
-      const authorization: Readonly<Record<string, string>> =
-        token === undefined ? {} : { authorization: `Bearer ${token.trim()}` };
-      return new Transport({
-        servers: new Servers(urls, send),
-        headers: { ...headers, ...authorization },
-        overloadRetries: options.overloadRetries,
-      });
-    };
-    this.#transport = transport(options.url ?? URL_DEFAULT, options.token);
-    const admin = new AdminClient(transport(options.adminUrl ?? ADMIN_URL_DEFAULT, options.adminToken));
-    this.admin = options.reason === undefined ? admin : admin.because(options.reason);
+    this.#transport = transportTo(options.url ?? URL_DEFAULT, options.token, options);
+    this.admin = connectAdmin(options);
   }
 
   /**
@@ -302,4 +289,27 @@ async function accepted(response: Response): Promise<boolean> {
   if (text === "") return true;
   const { status } = JSON.parse(text) as { readonly status?: string };
   return status !== "ignored";
+}
+
+/** Returns the same client as `connect(options).admin`. A bundle that uses only this function omits the ingress client. */
+export function connectAdmin(options: Omit<ConnectOptions, "url" | "token"> = {}): AdminClient {
+  const admin = new AdminClient(
+    transportTo(options.adminUrl ?? ADMIN_URL_DEFAULT, options.adminToken, options),
+  );
+  return options.reason === undefined ? admin : admin.because(options.reason);
+}
+
+function transportTo(
+  urls: string | readonly string[],
+  token: string | undefined,
+  options: ConnectOptions,
+): Transport {
+  const send = options.fetch ?? defaultFetch;
+  if (typeof send !== "function") throw new TypeError("connect: fetch must be a function.");
+  const authorization = token === undefined ? {} : { authorization: `Bearer ${token.trim()}` };
+  return new Transport({
+    servers: new Servers(urls, send),
+    headers: { ...options.headers, ...authorization },
+    overloadRetries: options.overloadRetries,
+  });
 }

@@ -1,5 +1,12 @@
 /** The typed Holdfast client, for calling handlers and operating a server. It also runs in browsers. */
-export { Client, connect, type CallOptions, type ConnectOptions, type SendOptions } from "./client.ts";
+export {
+  Client,
+  connect,
+  connectAdmin,
+  type CallOptions,
+  type ConnectOptions,
+  type SendOptions,
+} from "./client.ts";
 export { InvocationHandle, WorkflowHandle, type AttachOptions } from "./invocation-handle.ts";
 export {
   PromiseHandle,

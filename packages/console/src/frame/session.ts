@@ -1,5 +1,11 @@
 /** The session with the server that served the console, including its token. */
-import { connect, HoldfastClientError, type AdminClient, type Identity, type Role } from "@holdfast/client";
+import {
+  connectAdmin,
+  HoldfastClientError,
+  type AdminClient,
+  type Identity,
+  type Role,
+} from "@holdfast/client";
 import { roleCovers } from "@holdfast/protocol";
 import { ADDRESS, defineSession } from "@holdfast/ui";
 import { createContext } from "preact";
@@ -33,8 +39,7 @@ export function useMay(needs: Role): boolean {
 }
 
 export function adminWith(token: string | undefined): AdminClient {
-  const options = { url: ADDRESS, adminUrl: ADDRESS };
-  return connect(token === undefined ? options : { ...options, adminToken: token }).admin;
+  return connectAdmin({ adminUrl: ADDRESS, ...(token === undefined ? {} : { adminToken: token }) });
 }
 
 export function isUnauthorized(error: unknown): boolean {
