@@ -6,6 +6,7 @@ export const LIBRARY = {
   client: "packages/client/src/index.ts",
   server: "packages/server/src/index.ts",
   testing: "packages/server/src/testing.ts",
+  ai: "packages/ai/src/index.ts",
 };
 
 /**
@@ -15,6 +16,8 @@ export const LIBRARY = {
 export const INSTALLED_NAMES = new Map([
   ["@holdfast/server/testing", "holdfast/testing"],
   ["@holdfast/server", "holdfast/server"],
+  ["@holdfast/ai/transport", "holdfast/ai/transport"],
+  ["@holdfast/ai", "holdfast/ai"],
   ["@holdfast/client", "holdfast/client"],
   ["@holdfast/sdk", "holdfast"],
 ]);
@@ -23,6 +26,8 @@ export const INSTALLED_NAMES = new Map([
 export const PORTABLE = {
   index: "packages/sdk/src/index.ts",
   client: "packages/client/src/index.ts",
+  ai: "packages/ai/src/index.ts",
+  "ai-transport": "packages/ai/src/transport.ts",
 };
 
 /** The programs that run as separate processes. They are also in dist/node, so they share code with the library. */

@@ -71,6 +71,28 @@ void connect().call(shop.order, 1);
 void [aesGcmCodec, fetchHandler, startServer, transaction];
 `;
 
+const AI_PAGE = `import type { ChatTransport, UIMessage } from "ai";
+import { HoldfastChatTransport } from "holdfast/ai/transport";
+
+export const transport: ChatTransport<UIMessage> = new HoldfastChatTransport();
+`;
+
+const AI_PROGRAM = `import { MockLanguageModelV4 } from "ai/test";
+import { service } from "holdfast";
+import { chat, chatRoute, durable } from "holdfast/ai";
+import { connect } from "holdfast/client";
+import { createTestEngine } from "holdfast/testing";
+
+const model = new MockLanguageModelV4({ doGenerate: () => Promise.reject({ statusCode: 401, message: "no key" }) });
+const poet = service("poet", { write: async (ctx) => (await durable(ctx).generateText({ model, prompt: "Hi" })).text });
+const engine = await createTestEngine({ services: [poet], log() {} });
+console.log(await engine.call(poet.write).catch((error) => error.code));
+for (const client of [engine, connect()]) chatRoute({ client, chat: chat("chat", { model }), authorize: () => true });
+// @ts-expect-error A chat requires a model. This error shows that the types resolve and are not any.
+chat("chat", {});
+await engine.close();
+`;
+
 const testFor = (runner: string): string => `import assert from "node:assert/strict";
 import { test } from "${runner}";
 import { createTestEngine } from "holdfast/testing";
@@ -88,6 +110,8 @@ const FILES = {
   "services.ts": SERVICES,
   "program.ts": PROGRAM,
   "everything.ts": EVERYTHING,
+  "ai-page.ts": AI_PAGE,
+  "ai-program.ts": AI_PROGRAM,
   "node-test.ts": testFor("node:test"),
   "vitest.spec.ts": testFor("vitest"),
 };
@@ -198,8 +222,27 @@ await Holdfast.open({ dir: "kafka-data", services: [], kafka }).catch((error) =>
     assert.match(stdout, /^paid for a lamp, shipped$/m);
   });
 
+  it("does not install the AI SDK, and bundles the chat transport for a browser without it", async () => {
+    assert.ok(!readdirSync(join(folder, "node_modules")).includes("ai"));
+    await build({ entryPoints: ["ai-page.ts"], bundle: true, absWorkingDir: folder, write: false });
+  });
+
   describe("with common user tools", () => {
-    before(() => run("npm", "install", "--no-audit", "--no-fund", "--save-dev", ...TOOLS));
+    before(() => run("npm", "install", "--no-audit", "--no-fund", "--save-dev", ...TOOLS, "ai@7.1.5"));
+
+    it("runs the adapter for the AI SDK, which has types", async () => {
+      assert.equal((await run(process.execPath, "ai-program.ts")).trim(), "model-rejected");
+      const compilerOptions = {
+        strict: true,
+        module: "nodenext",
+        types: ["node"],
+        skipLibCheck: true,
+        noEmit: true,
+      };
+      const project = join(folder, "tsconfig.json");
+      writeFileSync(project, JSON.stringify({ compilerOptions, files: ["ai-page.ts", "ai-program.ts"] }));
+      await run(process.execPath, binary("typescript-7/bin/tsc"), "--pretty", "false", "-p", project);
+    });
 
     for (const compiler of ["typescript-5", "typescript-7"]) {
       for (const [module, moduleResolution] of MODULES) {

@@ -98,7 +98,8 @@ async function makeWithin(making, build) {
   // earlier timestamp than `Date.now()`.
   const begun = statSync(making).mtimeMs;
   const { files, inputs } = await compile(build);
-  for (const [path, text] of declarationsOf(root, LIBRARY, join(making, "declarations"))) {
+  const typed = { ...PORTABLE, ...LIBRARY };
+  for (const [path, text] of declarationsOf(root, typed, join(making, "declarations"))) {
     files.set(`types/${path}`, Buffer.from(text));
   }
 

@@ -91,7 +91,7 @@ export const AREAS: readonly Area[] = [
   {
     name: "examples",
     minutes: 4,
-    paths: ["examples/"],
+    paths: ["examples/", "packages/ai/"],
     dependsOn: ["packages/sdk/src/transactions/", `${SERVER}outbox/`],
   },
   { name: "harnesses", minutes: 1, paths: ["bench/", "fuzz/", "packages/testkit/"], dependsOn: [] },

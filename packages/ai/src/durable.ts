@@ -1,0 +1,240 @@
+/**
+ * Runs the model calls and tools of `generateText` and `streamText` as steps.
+ *
+ * The AI SDK receives a response only after it is recorded, so the first run and every replay give it the same input.
+ */
+import {
+  CancelledError,
+  PauseError,
+  UsageError,
+  type Context,
+  type RunOptions,
+  type StepContext,
+} from "@holdfast/sdk";
+import {
+  gateway,
+  generateText,
+  streamText,
+  wrapLanguageModel,
+  type LanguageModel,
+  type TextStreamPart,
+  type ToolSet,
+} from "ai";
+
+import { generate, stream, type Model, type ModelParams, type ModelPart } from "./model-call.ts";
+import { libraryError, modelError } from "./provider-error.ts";
+
+export type StepOptions = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout">;
+
+/** Options of the steps. */
+export interface StepsOptions {
+  /** The options of each model call. By default, a call has ten attempts. */
+  readonly modelStep?: StepOptions;
+  /**
+   * The options of tools, by tool name. By default, a tool has three attempts. With `false`, the tool is not a step: it runs
+   * in every replay, and can use `ctx`.
+   */
+  readonly toolSteps?: Readonly<Record<string, RunOptions<unknown> | false>>;
+}
+
+/** Options of `durable`. */
+export interface DurableOptions extends StepsOptions {
+  /** The name of a stream to which `streamText` writes each piece of text when it arrives. */
+  readonly stream?: string;
+}
+
+/** The functions of the AI SDK, bound to an invocation. */
+export interface DurableAi {
+  readonly generateText: typeof generateText;
+  readonly streamText: typeof streamText;
+}
+
+export type Settings = Parameters<typeof streamText<ToolSet>>[0];
+export type ToolCall = { readonly toolCallId: string; readonly toolName: string; readonly input: unknown };
+
+/** Receives the progress of one call. Only `execution` is called inside a step. */
+export interface Observer {
+  beforeModel?(): void;
+  /** Starts an execution of a model step. `parts` grows as the response arrives. */
+  execution?(step: StepContext, parts: readonly ModelPart[]): (part: ModelPart) => void;
+  beforeTool?(call: ToolCall): void;
+  afterTool?(part: TextStreamPart<ToolSet>): void;
+  part?(part: TextStreamPart<ToolSet>): void;
+}
+
+const MODEL_STEP: StepOptions = { retry: { attempts: 10, initial: "1s" } };
+const TOOL_STEP: StepOptions = { retry: { attempts: 3 } };
+
+/** The settings that depend on unrecorded time, and their replacements. */
+const UNSUPPORTED = {
+  abortSignal: "Cancel the invocation instead",
+  timeout: "Set a timeout in modelStep or toolSteps instead",
+  streamRetries: "Set a retry policy in modelStep instead",
+  experimental_transform: "Transform the text in a model middleware instead",
+} as const;
+
+const steps = new WeakMap<object, StepContext>();
+
+/**
+ * Returns `generateText` and `streamText` in a form that runs each model call and each tool as a step.
+ *
+ * @example const { text } = await durable(ctx).generateText({ model, tools, prompt });
+ */
+export function durable(ctx: Context, options: DurableOptions = {}): DurableAi {
+  const { stream: name } = options;
+  const execution: Observer["execution"] = (step) => (part) => {
+    if (name !== undefined && part.type === "text-delta") step.stream(name).write(part.delta);
+  };
+  const call = (): DurableCall => new DurableCall(ctx, options, { execution });
+  return {
+    generateText: ((settings: Settings) => call().generateText(settings)) as typeof generateText,
+    streamText: ((settings: Settings) => call().streamText(settings)) as typeof streamText,
+  };
+}
+
+/**
+ * Returns the step in which a tool is running.
+ *
+ * @example execute: (order, options) => refund(order, stepOf(options).idempotencyKey)
+ */
+export function stepOf(toolOptions: { readonly toolCallId: string }): StepContext {
+  const step = steps.get(toolOptions);
+  if (step !== undefined) return step;
+  throw new UsageError("stepOf requires the second argument of a tool that runs as a step.");
+}
+
+/** One call of `generateText` or `streamText`. */
+export class DurableCall {
+  readonly #ctx: Context;
+  readonly #options: StepsOptions;
+  readonly #observer: Observer;
+  /** An error that must end the call. The AI SDK catches the errors of tools and passes them to the model. */
+  #fatal: Error | undefined;
+
+  constructor(ctx: Context, options: StepsOptions, observer: Observer) {
+    this.#ctx = ctx;
+    this.#options = options;
+    this.#observer = observer;
+  }
+
+  async generateText(settings: Settings): Promise<unknown> {
+    const result = await generateText(this.#settings(settings) as never).catch((error: unknown) =>
+      Promise.reject(this.#fatal ?? libraryError(error)),
+    );
+    if (this.#fatal !== undefined) throw this.#fatal;
+    return result;
+  }
+
+  streamText(settings: Settings): ReturnType<typeof streamText<ToolSet>> {
+    type Part = TextStreamPart<ToolSet>;
+    // By default, the AI SDK reports an error as a part and then resolves with a partial result.
+    const transform = (part: Part, controller: TransformStreamDefaultController<Part>): void => {
+      if (part.type === "error") throw this.#fatal ?? libraryError(part.error);
+      if (part.type === "finish" && this.#fatal !== undefined) throw this.#fatal;
+      this.#observer.part?.(part);
+      controller.enqueue(part);
+    };
+    return streamText({
+      ...this.#settings(settings),
+      experimental_transform: () => new TransformStream({ transform }),
+    });
+  }
+
+  #settings(settings: Settings): Settings {
+    for (const [name, advice] of Object.entries(UNSUPPORTED))
+      if (Reflect.get(settings, name) !== undefined)
+        throw new UsageError(`The AI SDK setting ${name} cannot be replayed. ${advice}.`);
+    const { model, tools, prepareStep, output } = settings;
+    const prefix = this.#ctx.uuid();
+    let ids = 0;
+    const result = { ...settings, model: this.#model(model), maxRetries: 0 };
+    result._internal = { generateId: () => `${prefix}-${ids++}` };
+    if (tools !== undefined)
+      result.tools = Object.fromEntries(
+        Object.entries(tools).map(([name, tool]) => [name, this.#tool(name, tool)]),
+      );
+    if (prepareStep !== undefined)
+      result.prepareStep = async (input) => {
+        const step = await prepareStep(input);
+        if (step?.model === undefined || step.model === input.model) return step;
+        return { ...step, model: this.#model(step.model) };
+      };
+    if (output !== undefined)
+      result.output = {
+        ...output,
+        parseCompleteOutput: (...args) =>
+          output.parseCompleteOutput(...args).catch((error: unknown) => Promise.reject(libraryError(error))),
+      };
+    return result;
+  }
+
+  #model(given: LanguageModel): Model {
+    const provider = globalThis.AI_SDK_DEFAULT_PROVIDER ?? gateway;
+    const model = typeof given === "string" ? provider.languageModel(given) : given;
+    return wrapLanguageModel({
+      model,
+      middleware: {
+        wrapGenerate: ({ model, params }) =>
+          this.#modelStep((step) => generate(model, { ...params, abortSignal: step.signal })),
+        wrapStream: async ({ model, params }) => {
+          const parts = await this.#modelStep((step) => this.#stream(model, params, step));
+          const start = (controller: ReadableStreamDefaultController<ModelPart>): void => {
+            for (const part of parts) controller.enqueue(part);
+            controller.close();
+          };
+          return { stream: new ReadableStream({ start }) };
+        },
+      },
+    });
+  }
+
+  #stream(model: Model, params: ModelParams, step: StepContext): Promise<ModelPart[]> {
+    const parts: ModelPart[] = [];
+    const onPart = this.#observer.execution?.(step, parts) ?? (() => {});
+    return stream(model, { ...params, abortSignal: step.signal }, parts, onPart);
+  }
+
+  async #modelStep<Result>(call: (step: StepContext) => Promise<Result>): Promise<Result> {
+    if (this.#fatal !== undefined) throw this.#fatal;
+    this.#observer.beforeModel?.();
+    const run = (step: StepContext): Promise<Result> =>
+      call(step).catch((error: unknown) => Promise.reject(modelError(error)));
+    return this.#ctx.run<Result>("model", run, { ...MODEL_STEP, ...this.#options.modelStep });
+  }
+
+  #tool(toolName: string, tool: ToolSet[string]): ToolSet[string] {
+    const { execute } = tool;
+    if (execute === undefined) return tool;
+    const { toolSteps = {} } = this.#options;
+    const given = Object.hasOwn(toolSteps, toolName) ? toolSteps[toolName] : undefined;
+    const durably = async (input: unknown, options: Parameters<typeof execute>[1]): Promise<unknown> => {
+      if (this.#fatal !== undefined) throw this.#fatal;
+      const call = { toolCallId: options.toolCallId, toolName, input };
+      const run = (step?: StepContext): Promise<unknown> => {
+        const own = step === undefined ? options : { ...options, abortSignal: step.signal };
+        if (step !== undefined) steps.set(own, step);
+        return finalOutput(execute.call(tool, input as never, own as never));
+      };
+      this.#observer.beforeTool?.(call);
+      try {
+        const name = `tool ${toolName} ${call.toolCallId}`;
+        const output = await (given === false ? run() : this.#ctx.run(name, run, { ...TOOL_STEP, ...given }));
+        this.#observer.afterTool?.({ type: "tool-result", ...call, output });
+        return output;
+      } catch (error) {
+        if (error instanceof CancelledError || error instanceof PauseError) this.#fatal ??= error;
+        else this.#observer.afterTool?.({ type: "tool-error", ...call, error });
+        throw error;
+      }
+    };
+    return { ...tool, execute: durably } as ToolSet[string];
+  }
+}
+
+/** A tool can be a generator, whose last value is its output. */
+async function finalOutput(result: unknown): Promise<unknown> {
+  if (typeof result !== "object" || result === null || !(Symbol.asyncIterator in result)) return result;
+  let last: unknown;
+  for await (last of result as AsyncIterable<unknown>);
+  return last;
+}

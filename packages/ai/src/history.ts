@@ -1,0 +1,84 @@
+/**
+ * The history of a chat is an append-only list of messages. An entry with the ID of an earlier message replaces that message
+ * and removes all later ones. This one rule covers edits, regenerated answers and answers that continue after an approval.
+ */
+import { TerminalError } from "@holdfast/sdk";
+import { isToolUIPart, type UIMessage } from "ai";
+
+import type { Submission, ToolResponse } from "./wire.ts";
+
+type Part = UIMessage["parts"][number];
+
+export function messagesOf(entries: readonly UIMessage[]): UIMessage[] {
+  const messages: UIMessage[] = [];
+  const indexes = new Map<string, number>();
+  for (const entry of entries) {
+    const index = indexes.get(entry.id);
+    if (index !== undefined) for (const { id } of messages.splice(index)) indexes.delete(id);
+    indexes.set(entry.id, messages.push(entry) - 1);
+  }
+  return messages;
+}
+
+/** Returns the entries that a submission adds. The last one is the message to answer or continue. */
+export function entriesFor(submission: Submission, entries: readonly UIMessage[]): UIMessage[] {
+  const last = entries.at(-1);
+  if (submission.type === "respond") {
+    if (last?.id !== submission.messageId || !last.parts.some(isPending))
+      throw conflict("This answer is no longer waiting for a response");
+    const parts = last.parts.map((part) => (isPending(part) ? responded(part, submission.responses) : part));
+    return [{ ...last, parts }];
+  }
+  const { id, role, parts, metadata } = submission.message;
+  const message = metadata === undefined ? { id, role, parts } : { id, role, parts, metadata };
+  // The idempotency key catches a repeated message only until its retention ends.
+  if (submission.type === "append" && entries.some((entry) => entry.id === id))
+    throw conflict("This message has already been submitted");
+  // Providers reject a prompt that has a tool call without a result.
+  if (last === undefined || !last.parts.some(isOpen)) return [message];
+  return [closeTools(last, "The user sent another message before the tool call completed."), message];
+}
+
+/** Fails the tool calls of a message that have no result. */
+export function closeTools(message: UIMessage, errorText: string): UIMessage {
+  const close = (part: Part): Part => {
+    if (!isToolUIPart(part) || !isOpen(part)) return part;
+    const { approval: _approval, ...call } = part;
+    return { ...call, state: "output-error", errorText } as Part;
+  };
+  return { ...message, parts: message.parts.map(close) };
+}
+
+export function isOpen(part: Part): boolean {
+  return isToolUIPart(part) && !part.state.startsWith("output-");
+}
+
+/** True if a tool call is waiting for the user. */
+function isPending(part: Part): boolean {
+  if (!isToolUIPart(part)) return false;
+  return (
+    part.state === "approval-requested" ||
+    (part.state === "input-available" && part.providerExecuted !== true)
+  );
+}
+
+/** Takes only the decision or the result from the browser. The tool and its input come from the history. */
+function responded(part: Part, responses: readonly ToolResponse[]): Part {
+  if (!isToolUIPart(part)) return part;
+  const response = responses.find(({ toolCallId }) => toolCallId === part.toolCallId);
+  const needsDecision = part.state === "approval-requested";
+  if (response === undefined || needsDecision !== (response.approved !== undefined))
+    throw conflict(`The tool call ${part.toolCallId} needs ${needsDecision ? "a decision" : "a result"}`);
+  const { approved, reason, output = null, errorText } = response;
+  if (needsDecision) {
+    const approval = { ...part.approval, approved, ...(reason === undefined ? {} : { reason }) };
+    return { ...part, state: "approval-responded", approval } as Part;
+  }
+  const result =
+    errorText === undefined ? { state: "output-available", output } : { state: "output-error", errorText };
+  return { ...part, ...result } as Part;
+}
+
+function conflict(problem: string): TerminalError {
+  return new TerminalError(`${problem}. Reload the chat.`, { code: "chat-conflict", status: 409 });
+}

@@ -1,0 +1,11 @@
+/** The adapter for the Vercel AI SDK. Browsers import `./transport.ts` instead. */
+export { chat, type ChatDefinition, type ChatSettings, type ChatSettingsFunction } from "./chat.ts";
+export {
+  durable,
+  stepOf,
+  type DurableAi,
+  type DurableOptions,
+  type StepOptions,
+  type StepsOptions,
+} from "./durable.ts";
+export { chatMessages, chatRoute, type ChatClient, type ChatRouteOptions } from "./route.ts";

@@ -1,0 +1,49 @@
+/** Calls a model inside a step, and reduces its response to the part that is recorded. */
+import type { wrapLanguageModel } from "ai";
+
+export type Model = ReturnType<typeof wrapLanguageModel>;
+export type ModelParams = Parameters<Model["doStream"]>[0];
+export type ModelResult = Awaited<ReturnType<Model["doGenerate"]>>;
+export type ModelPart =
+  Awaited<ReturnType<Model["doStream"]>>["stream"] extends ReadableStream<infer Part> ? Part : never;
+
+/** Returns the response without the request and the raw body. */
+export async function generate(model: Model, params: ModelParams): Promise<ModelResult> {
+  const { request: _request, response, ...result } = await model.doGenerate(params);
+  const { body: _body, headers: _headers, ...metadata } = response ?? {};
+  return { ...result, response: { ...metadata, timestamp: metadata.timestamp ?? new Date() } };
+}
+
+/** Reads a streamed response into `parts`, and passes each part to `onPart` when it arrives. */
+export async function stream(
+  model: Model,
+  params: ModelParams & { readonly abortSignal: AbortSignal },
+  parts: ModelPart[],
+  onPart: (part: ModelPart) => void,
+): Promise<ModelPart[]> {
+  const signal = params.abortSignal;
+  const write = (part: ModelPart): void => {
+    if (part.type === "error") throw part.error;
+    if (signal.aborted || part.type === "raw" || part.type === "ping") return;
+    onPart(part);
+    if (part.type !== "tool-input-delta") merge(parts, part);
+  };
+  const response = await model.doStream(params);
+  await response.stream.pipeTo(new WritableStream({ write }), { signal });
+  if (!parts.some(({ type }) => type === "finish"))
+    throw new Error("the response ended before it was complete");
+  // Without a recorded timestamp, the AI SDK reads the clock in every replay.
+  if (!parts.some((part) => part.type === "response-metadata" && part.timestamp !== undefined))
+    parts.splice(-1, 0, { type: "response-metadata", timestamp: new Date() });
+  return parts;
+}
+
+/** Joins consecutive deltas, so that the size of a recorded response does not depend on its number of tokens. */
+function merge(parts: ModelPart[], part: ModelPart): void {
+  const last = parts.at(-1);
+  const isDelta = part.type === "text-delta" || part.type === "reasoning-delta";
+  if (isDelta && last?.type === part.type && last.id === part.id) {
+    last.delta += part.delta;
+    if (part.providerMetadata !== undefined) last.providerMetadata = part.providerMetadata;
+  } else parts.push({ ...part });
+}

@@ -1,0 +1,171 @@
+/** Serves a chat to browsers, which therefore need no credentials for the ingress. */
+import type { HandlerRef, StreamEvent } from "@holdfast/protocol";
+import { TerminalError } from "@holdfast/sdk";
+import type { UIMessage } from "ai";
+
+import { PAGE_ENTRIES, type ChatDefinition } from "./chat.ts";
+import { messagesOf } from "./history.ts";
+import { readAction } from "./validate.ts";
+import { streamName, type Action, type Submission } from "./wire.ts";
+
+/** The methods that the route uses. The result of `connect`, the embedded engine and the test engine all have them. */
+export interface ChatClient {
+  call<Args extends readonly unknown[], Output>(
+    handler: HandlerRef<Args, Output>,
+    ...args: never
+  ): Promise<unknown>;
+  send(handler: ChatDefinition["answer"], ...args: never): Promise<{ readonly invocationId: string }>;
+  stream(
+    name: string,
+    options: { readonly invocationId: string; readonly after?: string; readonly signal: AbortSignal },
+  ): AsyncIterable<StreamEvent>;
+}
+
+/** Options of `chatRoute`. */
+export interface ChatRouteOptions {
+  readonly client: ChatClient;
+  readonly chat: ChatDefinition;
+  /** Returns true if the sender may read, write and stop this chat. It is called for every request. */
+  readonly authorize: (request: Request, chatId: string) => boolean | Promise<boolean>;
+  /** The maximum size of a request. Defaults to 4 MiB. */
+  readonly bodyBytesMax?: number;
+}
+
+const BODY_BYTES_MAX = 4 * 1024 * 1024;
+const NO_STORE = { "cache-control": "no-store, no-transform" };
+
+/**
+ * Returns a fetch handler for the POST requests of `HoldfastChatTransport`.
+ *
+ * @example export const POST = chatRoute({ client, chat: support, authorize: (request, id) => ownsChat(request, id) });
+ */
+export function chatRoute(options: ChatRouteOptions): (request: Request) => Promise<Response> {
+  const { authorize, bodyBytesMax = BODY_BYTES_MAX } = options;
+  if (typeof authorize !== "function") throw new TypeError("chatRoute requires an authorize function.");
+  return async (request) => {
+    try {
+      const action = readAction(await readBody(request, bodyBytesMax));
+      const isAllowed: unknown = await authorize(request, action.chatId);
+      if (isAllowed !== true) throw rejection(403, "You do not have access to this chat.");
+      return await perform(options, action.chatId, action);
+    } catch (error) {
+      if (error instanceof TerminalError) return new Response(error.message, { status: error.status });
+      if (codeOf(error) !== "idempotency-conflict") throw error;
+      return new Response("A different version of this request was already submitted. Reload the chat.", {
+        status: 409,
+      });
+    }
+  };
+}
+
+/** Returns the current messages of a chat, for example to render them on the server. */
+export async function chatMessages(
+  client: ChatClient,
+  chat: ChatDefinition,
+  chatId: string,
+): Promise<UIMessage[]> {
+  return messagesOf(await readEntries(client, chat, chatId));
+}
+
+async function perform(
+  { client, chat }: ChatRouteOptions,
+  chatId: string,
+  action: Action,
+): Promise<Response> {
+  const submit = async (submission: Submission): Promise<string> => {
+    const args = [chatId, submission, { idempotencyKey: submission.id }];
+    return (await client.send(chat.answer, ...(args as never))).invocationId;
+  };
+  switch (action.type) {
+    case "messages": {
+      const entries = await readEntries(client, chat, chatId);
+      return Response.json({ messages: messagesOf(entries), version: entries.length });
+    }
+    case "latest":
+      return Response.json(await call(client, chat.latest, chatId));
+    case "submit":
+      return Response.json({ invocationId: await submit(action.submission) });
+    case "stop":
+      // Repeating the submission identifies its invocation, even a queued one, without trusting an ID from the browser.
+      await call(client, chat.stop, chatId, action.submission && (await submit(action.submission)));
+      return Response.json({});
+    default:
+      return follow(client, streamName(chat.answer.service, chatId), action);
+  }
+}
+
+function call<Args extends readonly unknown[], Output>(
+  client: ChatClient,
+  handler: HandlerRef<Args, Output>,
+  ...args: NoInfer<Args>
+): Promise<Output> {
+  return client.call(handler, ...(args as never)) as Promise<Output>;
+}
+
+async function readEntries(client: ChatClient, chat: ChatDefinition, chatId: string): Promise<UIMessage[]> {
+  const entries: UIMessage[] = [];
+  for (;;) {
+    const page = await call(client, chat.entries, chatId, entries.length);
+    entries.push(...page);
+    if (page.length < PAGE_ENTRIES) return entries;
+  }
+}
+
+/** Responds with the stream events of one invocation. Closing the response does not affect the invocation. */
+function follow(
+  client: ChatClient,
+  name: string,
+  { invocationId, after }: Action & { type: "follow" },
+): Response {
+  const closed = new AbortController();
+  const options = { invocationId, signal: closed.signal, ...(after === undefined ? {} : { after }) };
+  const events = client.stream(name, options)[Symbol.asyncIterator]();
+  const encoder = new TextEncoder();
+  const body = new ReadableStream<Uint8Array>({
+    // The comment makes servers send the headers before the first event.
+    start: (controller) => controller.enqueue(encoder.encode(":\n\n")),
+    async pull(controller) {
+      const next = await events.next().catch((error: unknown) => {
+        if (codeOf(error) !== "stream-trimmed" && codeOf(error) !== "invocation-not-found") throw error;
+        return { done: false, value: { type: "trimmed" } };
+      });
+      if (next.done === true) return controller.close();
+      const { invocationId: _known, ...event } = next.value as { readonly invocationId?: string };
+      controller.enqueue(encoder.encode(`data: ${JSON.stringify(event)}\n\n`));
+    },
+    cancel: () => closed.abort(),
+  });
+  return new Response(body, {
+    headers: { ...NO_STORE, "content-type": "text/event-stream", "x-accel-buffering": "no" },
+  });
+}
+
+async function readBody(request: Request, bytesMax: number): Promise<unknown> {
+  // A page on another origin cannot send this content type without the permission of a preflight request.
+  if (
+    request.method !== "POST" ||
+    !/^application\/json\s*(;|$)/i.test(request.headers.get("content-type") ?? "")
+  )
+    throw rejection(415, "Send a POST request with the content type application/json.");
+  const decoder = new TextDecoder();
+  let [text, bytes] = ["", 0];
+  for await (const piece of request.body ?? []) {
+    bytes += piece.length;
+    if (bytes > bytesMax)
+      throw rejection(413, `The request exceeds ${bytesMax} bytes. Send a smaller message.`);
+    text += decoder.decode(piece, { stream: true });
+  }
+  try {
+    return JSON.parse(text);
+  } catch {
+    throw rejection(400, "The request is not valid JSON.");
+  }
+}
+
+function rejection(status: number, message: string): TerminalError {
+  return new TerminalError(message, { status });
+}
+
+function codeOf(error: unknown): unknown {
+  return error instanceof Error && "code" in error ? error.code : undefined;
+}

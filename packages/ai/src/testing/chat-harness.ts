@@ -1,0 +1,90 @@
+/** Connects the AI SDK's chat state machine to a test engine, through the real transport and route. */
+import { createTestEngine, type TestEngine } from "@holdfast/server/testing";
+import {
+  AbstractChat,
+  isToolUIPart,
+  lastAssistantMessageIsCompleteWithApprovalResponses,
+  stepCountIs,
+  type ChatInit,
+  type UIMessage,
+} from "ai";
+
+import { chat, chatRoute, type ChatDefinition, type ChatSettings } from "../index.ts";
+import { HoldfastChatTransport } from "../transport.ts";
+
+/** The equivalent of `useChat` in one browser tab. */
+export class Tab extends AbstractChat<UIMessage> {
+  readonly holdfast: HoldfastChatTransport;
+
+  constructor(transport: HoldfastChatTransport, messages: UIMessage[], init: ChatInit<UIMessage>) {
+    const state = {
+      status: "ready" as const,
+      error: undefined,
+      messages,
+      pushMessage: (message) => (state.messages = [...state.messages, structuredClone(message)]),
+      popMessage: () => (state.messages = state.messages.slice(0, -1)),
+      replaceMessage: (index, message) =>
+        (state.messages = state.messages.with(index, structuredClone(message))),
+      snapshot: (value) => structuredClone(value),
+    };
+    const sendAutomaticallyWhen = lastAssistantMessageIsCompleteWithApprovalResponses;
+    super({ id: "c1", transport, state, sendAutomaticallyWhen, ...init });
+    this.holdfast = transport;
+  }
+
+  /** One line for each message. */
+  get shown(): string[] {
+    const describe = (part: UIMessage["parts"][number]): string[] => {
+      if (isToolUIPart(part)) return [`[${part.toolCallId} ${part.state}]`];
+      return "text" in part ? [part.text] : part.type === "step-start" ? [] : [`[${part.type}]`];
+    };
+    return this.messages.map(({ parts }) => parts.flatMap(describe).join("|"));
+  }
+
+  async decide(toolCallId: string, approved: boolean): Promise<void> {
+    const parts = this.messages.flatMap((message) => message.parts.filter(isToolUIPart));
+    await this.addToolApprovalResponse({
+      id: parts.find((part) => part.toolCallId === toolCallId).approval.id,
+      approved,
+    });
+  }
+}
+
+export class ChatHarness {
+  engine!: TestEngine;
+  chat!: ChatDefinition;
+  readonly #tabs: Tab[] = [];
+
+  static async open(settings: ChatSettings, options: { replay?: "always" } = {}): Promise<ChatHarness> {
+    const harness = new ChatHarness();
+    harness.chat = chat("chat", { stopWhen: stepCountIs(5), ...settings });
+    harness.engine = await createTestEngine({ services: [harness.chat], log() {}, ...options });
+    return harness;
+  }
+
+  readonly fetch = (url: string, init: RequestInit): Promise<Response> => {
+    const route = chatRoute({
+      client: this.engine,
+      chat: this.chat,
+      authorize: (_request, id) => id === "c1",
+    });
+    return route(new Request(new URL(url, "http://localhost"), init));
+  };
+
+  /** Loads the page, without resuming. */
+  async tab(init: ChatInit<UIMessage> = {}, fetch = this.fetch): Promise<Tab> {
+    const transport = new HoldfastChatTransport({ fetch });
+    const tab = new Tab(transport, await transport.messages("c1"), init);
+    this.#tabs.push(tab);
+    return tab;
+  }
+
+  async crash(): Promise<void> {
+    this.engine = await this.engine.restart();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const tab of this.#tabs) await tab.stop();
+    await this.engine.close();
+  }
+}

@@ -1,0 +1,77 @@
+/** Validates what a browser sends. */
+import { TerminalError } from "@holdfast/sdk";
+
+import type { Action, Submission } from "./wire.ts";
+
+type Fields = Readonly<Record<string, unknown>>;
+
+const ID = /^[\x21-\x7e]{1,200}$/;
+
+export function readAction(body: unknown): Action & { readonly chatId: string } {
+  const action = fields(body, "The request");
+  checkId(action["chatId"], "chatId");
+  const { type, submission, after } = action;
+  if (type === "submit" || (type === "stop" && submission !== undefined)) readSubmission(submission);
+  else if (type === "follow") {
+    checkId(action["invocationId"], "invocationId");
+    if (after !== undefined) checkId(after, "after");
+  } else
+    check(type === "messages" || type === "latest" || type === "stop", "The request has an unknown type");
+  return body as Action & { readonly chatId: string };
+}
+
+export function readSubmission(value: unknown): Submission {
+  const { id, type, message, messageId, responses } = fields(value, "The submission");
+  check(typeof id === "string" && /^[\x21-\x7e]{1,300}$/.test(id), "The submission has an invalid ID");
+  if (type === "respond") {
+    checkId(messageId, "messageId");
+    check(Array.isArray(responses), "responses must be an array");
+    for (const response of responses) {
+      const {
+        toolCallId,
+        approved = false,
+        reason = "",
+        errorText = "",
+      } = fields(response, "A tool response");
+      const isValid = [toolCallId, reason, errorText].every((text) => typeof text === "string");
+      check(isValid && typeof approved === "boolean", "A tool response has a field of the wrong type");
+    }
+  } else {
+    check(type === "append" || type === "replace", "The submission has an unknown type");
+    readMessage(fields(message, "The message"));
+  }
+  return value as Submission;
+}
+
+function readMessage({ id, role, parts }: Fields): void {
+  checkId(id, "The message ID");
+  check(role === "user", 'A submitted message must have the role "user"');
+  check(Array.isArray(parts) && parts.length > 0, "The message must have at least one part");
+  for (const part of parts) {
+    const { type, text, url, mediaType, filename = "", ...others } = fields(part, "A message part");
+    // The AI SDK would download other URLs outside a step, from an address that the user chose.
+    const isData = typeof url === "string" && /^data:[^,]*;base64,[A-Za-z0-9+/]*={0,2}$/.test(url);
+    const isFile = type === "file" && isData && typeof mediaType === "string" && typeof filename === "string";
+    check(
+      isFile || (type === "text" && typeof text === "string"),
+      "A part must be text, or a file with a base64 data URL",
+    );
+    check(
+      !("providerMetadata" in others || "providerReference" in others),
+      "A part must not have provider fields",
+    );
+  }
+}
+
+function fields(value: unknown, what: string): Fields {
+  check(typeof value === "object" && value !== null, `${what} must be an object`);
+  return value as Fields;
+}
+
+function checkId(value: unknown, what: string): void {
+  check(typeof value === "string" && ID.test(value), `${what} must have 1 to 200 visible ASCII characters`);
+}
+
+function check(condition: boolean, message: string): asserts condition {
+  if (!condition) throw new TerminalError(`${message}.`, { code: "chat-request-invalid", status: 400 });
+}

@@ -1,0 +1,52 @@
+/** The messages that the transport, the route and the handlers of a chat exchange. */
+import type { UIMessage, UIMessageChunk } from "ai";
+
+/** The user's response to a tool call: an approval decision, or the result of a tool that runs in the browser. */
+export interface ToolResponse {
+  readonly toolCallId: string;
+  readonly approved?: boolean | undefined;
+  readonly reason?: string | undefined;
+  readonly output?: unknown;
+  readonly errorText?: string | undefined;
+}
+
+/** Starts an answer. Submissions with the same `id` share one invocation. */
+export type Submission = { readonly id: string } & (
+  | {
+      /** "replace" removes the stored message with the same ID and all later messages. */
+      readonly type: "append" | "replace";
+      readonly message: UIMessage;
+    }
+  | { readonly type: "respond"; readonly messageId: string; readonly responses: readonly ToolResponse[] }
+);
+
+/** A request to the route. */
+export type Action =
+  | { readonly type: "messages" }
+  | { readonly type: "latest" }
+  | { readonly type: "submit"; readonly submission: Submission }
+  | { readonly type: "follow"; readonly invocationId: string; readonly after?: string | undefined }
+  | { readonly type: "stop"; readonly submission?: Submission | undefined };
+
+/** The end of a chat. */
+export interface Latest {
+  /** The invocation that is answering, if any. */
+  readonly invocationId?: string | undefined;
+  /** The last stored message. If an invocation is answering, this is the message that it answers or continues. */
+  readonly message?: UIMessage | undefined;
+  /** The number of entries in the history. */
+  readonly version: number;
+}
+
+/**
+ * An item in the stream of a chat. A string is a delta of the text part that started last, which keeps a token small. The
+ * JSON of a chunk that could exceed the item size limit is split into fragments.
+ */
+export type Item =
+  | string
+  | UIMessageChunk
+  | { readonly type: "fragment"; readonly json: string; readonly isLast: boolean };
+
+export function streamName(service: string, chatId: string): string {
+  return `${service}/${chatId}`;
+}
