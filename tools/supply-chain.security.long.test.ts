@@ -20,7 +20,8 @@ const LICENCES = new Set([
   "BSD-3-Clause",
   "0BSD",
   "Unlicense",
-  // A dual license. We use it under BSD-3-Clause.
+  // Dual licenses. We use them under BSD-3-Clause.
+  "(AFL-2.1 OR BSD-3-Clause)",
   "(BSD-3-Clause OR GPL-2.0)",
 ]);
 /** Packages whose license imposes obligations on redistribution. Only tests use them, and no published package includes them. */
