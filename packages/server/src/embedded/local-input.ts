@@ -43,13 +43,15 @@ export function prepareLocalInput(
     return { key, idempotencyKey, value, headers };
   const byName = Object.fromEntries(headers.map(([name, text]) => [name.toLowerCase(), text]));
   if (handler.verifies === true) {
-    return verifyDelivery(engine, { service, handler, key }, byName, bytes ?? value).then((delivery) => ({
-      key: delivery.key,
-      idempotencyKey: delivery.idempotencyKey ?? idempotencyKey,
-      value,
-      // The application usually forwards the headers of its own request, which may contain credentials.
-      headers: [...deliveryHeaders(byName), VERIFIED],
-    }));
+    return verifyDelivery(engine, { service, handler, key }, { headers: byName }, bytes ?? value).then(
+      (delivery) => ({
+        key: delivery.key,
+        idempotencyKey: delivery.idempotencyKey ?? idempotencyKey,
+        value,
+        // The application usually forwards the headers of its own request, which may contain credentials.
+        headers: [...deliveryHeaders(byName), VERIFIED],
+      }),
+    );
   }
   const { idempotencyHeader: name = "" } = handler;
   const named = byName[name] ?? idempotencyKey;

@@ -128,7 +128,7 @@ export function handleCall(
     catchErrors(
       () =>
         isDelivery
-          ? verifyDelivery(engine, address, req.headers, body).then((delivery) => start(body, delivery))
+          ? verifyDelivery(engine, address, req, body).then((delivery) => start(body, delivery))
           : start(body),
       (error) => {
         engine.meters.rejected.note(error, { body, contentType: req.headers["content-type"] });

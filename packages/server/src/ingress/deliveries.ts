@@ -3,8 +3,6 @@
  * therefore never reaches the log or a key, and an accepted delivery is never verified again.
  */
 
-import type { IncomingHttpHeaders } from "node:http";
-
 import { hashBytes, runOf, type RecordBody, type Tables } from "@holdfast/engine";
 import {
   HoldfastError,
@@ -67,7 +65,7 @@ export function refuseCallOptions({ headers }: HttpRequest, { scope }: CallAddre
   throw new HoldfastError("request-invalid", { reason }, { hint });
 }
 
-/** Rejects a call from an operator or the outbox to a handler that has a verifier. */
+/** Rejects a call from an operator, a schedule or the outbox to a handler that has a verifier. */
 export function refuseUnsigned({ verifies }: HandlerManifest): void {
   if (verifies !== true) return;
   const reason = "this handler accepts only signed requests to the ingress";
@@ -79,20 +77,22 @@ export function refuseUnsigned({ verifies }: HandlerManifest): void {
 export async function verifyDelivery(
   engine: EngineAccess,
   { service, handler, key }: Pick<CallAddress, "service" | "handler" | "key">,
-  headers: IncomingHttpHeaders,
+  { headers, forwarded }: Pick<HttpRequest, "headers" | "forwarded">,
   body: Uint8Array,
 ): Promise<Delivery> {
   const request = { service, handler: handler.name, key, headers: deliveryHeaders(headers), body };
   const verification = await engine.verifications.run(request);
   if (!verification.ok) throw new HoldfastError("signature-invalid", { reason: verification.reason });
   const name = handler.idempotencyHeader;
-  const id = name === undefined ? verification.id : headers[name];
-  if (name !== undefined && !isDeliveryId(id)) throw missingKeyHeader(name);
-  if (typeof id !== "string") return { key, idempotencyKey: undefined };
+  const sent = name === undefined ? verification.id : headers[name];
+  const id = isDeliveryId(sent) ? sent : undefined;
+  if (name !== undefined && id === undefined) throw missingKeyHeader(name);
   if (handler.kind !== "run") return { key, idempotencyKey: id };
-  // A provider posts to a fixed URL, so each delivery needs its own workflow key. The encoded key contains no colon, so a
-  // delivery to one URL cannot take the workflow key of a delivery to another.
-  return { key: `${encodeURIComponent(key)}:${id}`, idempotencyKey: undefined };
+  // A provider posts to a fixed URL, so each delivery needs its own workflow key, even if it has no ID. The encoded key
+  // contains no colon, so a delivery to one URL cannot take the workflow key of a delivery to another.
+  const address = { service, handler: handler.name, key, isRun: false, request: forwarded?.requestId };
+  const runKey = `${encodeURIComponent(key)}:${id ?? engine.invocationIdFor(address)}`;
+  return { key: runKey, idempotencyKey: undefined };
 }
 
 export function missingKeyHeader(name: string): HoldfastError {

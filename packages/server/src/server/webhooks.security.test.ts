@@ -208,6 +208,17 @@ for (const [name, setup] of Object.entries({
       );
     });
 
+    it("starts a workflow run for each request if the verifier returns no ID", async () => {
+      for (const body of ["1", "2"]) await all.post("/signedFlow/shop/run", signed(body));
+      assert.deepEqual(
+        all.ran.splice(0).map(([key, body]) => [key.startsWith("shop:"), String(body)]),
+        [
+          [true, "1"],
+          [true, "2"],
+        ],
+      );
+    });
+
     it("prefers the named header to the verifier's ID", async () => {
       const statuses = [];
       for (const headers of [{ "x-id": "1" }, { "x-id": "2" }, { "x-id": "1" }, {}])
@@ -229,6 +240,8 @@ for (const [name, setup] of Object.entries({
         (await all.admin("/services/hooks/handlers/signed/send", "{}")).json.error,
         "request-invalid",
       );
+      const schedule = { name: "unsigned", service: "hooks", handler: "signed", every: "1h" };
+      assert.match((await all.admin("/schedules", schedule)).json.message, /only signed requests/);
       assert.deepEqual(all.ran, []);
     });
 

@@ -25,6 +25,7 @@ import { checkEncoded } from "../../bodies/input-check.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { boolean, count, oneOf, readFields, required, text } from "../../http/json-request.ts";
 import { findHandler, findService } from "../../ingress/addressing.ts";
+import { refuseUnsigned } from "../../ingress/deliveries.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
 import { Calendar } from "../../schedules/calendar.ts";
 import { dateWarnings } from "../../schedules/date-bounds.ts";
@@ -204,6 +205,7 @@ export class ScheduleOperations {
   #check(settings: ScheduleSettings): void {
     const { service, input } = settings;
     const handler = findHandler(findService(this.#engine.tables, service), settings.handler);
+    refuseUnsigned(handler);
     checkTogether(settings, handler.kind);
     const value = Buffer.from(input === undefined ? "" : JSON.stringify(input));
     checkEncoded(value, { what: { service, handler: handler.name }, certain: handler.certain?.input });
