@@ -142,14 +142,20 @@ export class Kafka {
       const address = this.#resolve(source, sink);
       checkOptions(options);
       const subscription = { ...address, options: { ...options }, createdAt: this.#engine.now() };
-      const same = [...this.#running.values()].find(
-        (each) => sourceOf(each.subscription) === source && sinkOf(each.subscription) === sink,
-      );
+      const siblings = [...this.#running.values()].filter((each) => sourceOf(each.subscription) === source);
+      const same = siblings.find((each) => sinkOf(each.subscription) === sink);
       if (same !== undefined) {
         if (isDeepStrictEqual(same.subscription.options, subscription.options))
           return this.subscription(same.id);
         throw conflict(`subscription ${same.id} has the same source and sink, but different options`);
       }
+      // The subscriptions would overwrite each other's commits, so one could start after records that only the other has read.
+      const group = options["group.id"] ?? this.#findCluster(address.cluster)?.properties["group.id"];
+      const rival = group && siblings.find(({ reader }) => reader.properties?.["group.id"] === group);
+      if (rival)
+        throw conflict(
+          `subscription ${rival.id} reads the topic with the same group.id, so set a different one`,
+        );
       requireRoom("subscriptions", this.#running.size);
       await requireKafkaClient();
       // Restate's tools expect the format of a deployment ID with another prefix.

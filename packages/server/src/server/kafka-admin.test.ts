@@ -123,3 +123,14 @@ it("clusters and subscriptions are created once, audited and deleted, and hide t
   ]);
   assert.doesNotMatch(output(), /secret-\d/);
 });
+
+it("two subscriptions to one topic cannot share a consumer group", async (t) => {
+  const clusters = [{ name: "main", brokers: [await unusedAddress()], "group.id": "shop" }];
+  const { send, subscribe } = await serveKafka(t, { "kafka.clusters": JSON.stringify(clusters) });
+  await subscribe("main/orders", "cart/add");
+  const request = { source: "kafka://main/orders", sink: "service://mail/send" };
+  const { status, json } = await send("POST", "/subscriptions", request);
+  assert.deepEqual([status, json.error], [409, "subscription-conflict"]);
+  await subscribe("main/orders", "mail/send", { "group.id": "mail" });
+  await subscribe("main/refunds", "cart/add");
+});
