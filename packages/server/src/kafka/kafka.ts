@@ -172,15 +172,18 @@ export class Kafka {
     return this.#change(async () => {
       const { subscription, reader } = this.#find(id);
       await reader.close();
+      // Proposals are applied in order, so the offsets are final and durable after this one.
+      await this.#store([]);
       const offsets = storedOffsets(this.#engine.tables, id);
-      this.#running.delete(id);
+      // Commit first. After a crash, either the subscription still exists or its group has the final offsets.
+      await reader.handOver(offsets).catch((error: unknown) => {
+        const reason = `could not commit its final offsets (${offsets.join(", ")}): ${describeError(error)}`;
+        this.#settings.onWarning(`Subscription ${id} is being deleted, but ${reason}`);
+      });
       const detail = `${sourceOf(subscription)} to ${sinkOf(subscription)}`;
       const entry = audit({ action: "delete subscription", target: id, detail });
       await this.#store([...removalOf(this.#engine.tables, id), ...entry]);
-      await reader.handOver(offsets).catch((error: unknown) => {
-        const reason = `could not commit its final offsets (${offsets.join(", ")}): ${describeError(error)}`;
-        this.#settings.onWarning(`Subscription ${id} was deleted, but ${reason}`);
-      });
+      this.#running.delete(id);
     });
   }
 
@@ -262,7 +265,7 @@ export class Kafka {
     return result;
   }
 
-  /** Starts a reader for each subscription that has none, and replaces the readers whose cluster has changed. */
+  /** Starts a reader for each subscription that has none, and replaces a reader if its cluster has changed or a deletion failed. */
   #startReaders(): void {
     if (this.#isClosed) return;
     const engine = this.#engine;
@@ -275,7 +278,7 @@ export class Kafka {
         const cluster = this.#findCluster(subscription.cluster);
         const properties = cluster && { ...cluster.properties, ...subscription.options };
         const previous = this.#running.get(id)?.reader;
-        if (previous !== undefined && isDeepStrictEqual(previous.properties, properties)) return;
+        if (previous?.isClosed === false && isDeepStrictEqual(previous.properties, properties)) return;
         const onFailure = (failure: RecordFailure): void =>
           onWarning(`Subscription ${id} could not deliver a record. ${reports.failureText(failure)}`);
         const parts = { engine, limits, subscription: { ...subscription, id }, onFailure };

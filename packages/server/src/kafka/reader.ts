@@ -45,7 +45,7 @@ export class Reader {
   constructor(parts: DeliveryParts, properties: KafkaProperties | undefined, previous: Reader | undefined) {
     this.#parts = parts;
     this.properties = properties;
-    this.#consumption = consumptionOf(properties ?? {});
+    this.#consumption = consumptionOf(properties ?? parts.subscription.options);
     this.delivery = new Delivery(parts, this.#consumption);
     if (previous !== undefined) previous.#closing.abort();
     this.#running = Promise.resolve(previous && previous.#running).then(() => this.#run());
@@ -53,6 +53,10 @@ export class Reader {
 
   get stall(): Stall | undefined {
     return this.delivery.stall ?? this.#failing;
+  }
+
+  get isClosed(): boolean {
+    return this.#closing.signal.aborted;
   }
 
   /** Waits briefly until a new subscription has stored its positions or has failed, so that its creator can start producing. */
@@ -74,14 +78,20 @@ export class Reader {
    */
   async handOver(offsets: readonly bigint[]): Promise<void> {
     const { groupId } = this.#consumption;
-    if (groupId === undefined || this.properties === undefined || offsets.length === 0) return;
-    const client = await TopicClient.open(this.#parts.subscription.topic, groupId, this.properties);
+    if (groupId === undefined || offsets.length === 0) return;
+    const client = await this.#connect(groupId);
     try {
       if (!(await within(RESPONSE_MS, client.commit(offsets))))
         throw new Error("The broker did not respond in time");
     } finally {
       void client.close();
     }
+  }
+
+  async #connect(groupId: string): Promise<TopicClient> {
+    const { cluster, topic } = this.#parts.subscription;
+    if (this.properties === undefined) throw new HoldfastError("kafka-cluster-not-found", { name: cluster });
+    return await TopicClient.open(topic, groupId, this.properties);
   }
 
   async #run(): Promise<void> {
@@ -107,9 +117,7 @@ export class Reader {
 
   async #session(): Promise<void> {
     const { engine, subscription } = this.#parts;
-    const { id, cluster, topic } = subscription;
-    if (this.properties === undefined) throw new HoldfastError("kafka-cluster-not-found", { name: cluster });
-    const client = await TopicClient.open(topic, this.#consumption.groupId ?? id, this.properties);
+    const client = await this.#connect(this.#consumption.groupId ?? subscription.id);
     const ending = new AbortController();
     const end = (): void => ending.abort();
     const { signal } = ending;

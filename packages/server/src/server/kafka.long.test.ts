@@ -4,6 +4,7 @@ import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { after, before, describe, it } from "node:test";
 
+import { HoldfastError } from "@holdfast/protocol";
 import { handler, object, raw, serve, service } from "@holdfast/sdk";
 import { makeCertificate, TemporaryDirectory, temporaryDirectory, until } from "@holdfast/testkit";
 import { KafkaBroker, lacksKafka, messagesOf } from "@holdfast/testkit/kafka";
@@ -121,6 +122,47 @@ describe("Kafka subscriptions", { skip: lacksKafka() }, () => {
       await send("DELETE", `/subscriptions/${id}`);
       assert.equal(await committed("relay"), value + 1);
     }
+  });
+
+  it("commits its final offsets before it is deleted, including a record that the engine is holding", async (t) => {
+    const { server, subscribe, inputs, send } = await open(t);
+    const topic = await broker.createTopic();
+    const { id } = await subscribe(`main/${topic}`, "cart/add", { "group.id": "held" });
+    const propose = server.engine.propose.bind(server.engine);
+    let release: (() => void) | undefined;
+    let committedAtRemoval;
+    // Like an engine whose store is behind, this holds the record and applies it before the next proposal.
+    t.mock.method(server.engine, "propose", async (body, documents = []) => {
+      if (body.kind === "invoke")
+        return await new Promise((resolve) => (release = () => resolve(propose(body, documents))));
+      release?.();
+      release = undefined;
+      if (documents.some(({ text }) => text === undefined)) committedAtRemoval = await committed("held");
+      return await propose(body, documents);
+    });
+    await broker.produce(topic, numbered([1]));
+    await until(() => release !== undefined);
+    assert.equal((await send("DELETE", `/subscriptions/${id}`)).status, 202);
+    assert.deepEqual([await inputs(1), committedAtRemoval, await committed("held")], [[1], 1, 1]);
+  });
+
+  it("keeps reading if its deletion fails, and warns if it is deleted after its cluster", async (t) => {
+    const { server, subscribe, inputs, send, output } = await open(t);
+    await send("POST", "/kafka-clusters", {
+      name: "own",
+      properties: { "bootstrap.servers": broker.address },
+    });
+    const topic = await broker.createTopic();
+    const { id } = await subscribe(`own/${topic}`, "cart/add", { "group.id": "orphan" });
+    t.mock.method(server.engine, "propose", () => Promise.reject(new HoldfastError("disk-full")), {
+      times: 1,
+    });
+    assert.equal((await send("DELETE", `/subscriptions/${id}`)).json.error, "disk-full");
+    await broker.produce(topic, numbered([1]));
+    assert.deepEqual(await inputs(1), [1]);
+    await send("DELETE", "/kafka-clusters/own?force=true");
+    await send("DELETE", `/subscriptions/${id}`);
+    assert.match(output(), /could not commit its final offsets \(1\): There is no Kafka cluster/);
   });
 
   it("keeps reading while another consumer joins and leaves its group", async (t) => {
