@@ -36,6 +36,8 @@ export type Stall = {
   readonly since: number;
 };
 
+type Obstacle = Omit<Stall, "since">;
+
 /** The place of a record, or the offset at which a partition continues. */
 export type Place = { readonly topicId: string; readonly partition: number; readonly offset: bigint };
 
@@ -73,7 +75,7 @@ export class Delivery {
   async deliver(topicId: string, record: KafkaRecord, signal: AbortSignal): Promise<void> {
     try {
       for (let waitMs = WAIT_MS_MIN; ; waitMs = Math.min(2 * waitMs, WAIT_MS_MAX)) {
-        const obstacle = await this.#attempt(topicId, record, signal);
+        const obstacle = await this.#attempt(topicId, record, signal).catch(obstacleOf);
         if (obstacle === undefined) return;
         this.stall = { ...obstacle, since: this.stall?.since ?? this.#parts.engine.now() };
         await sleep(waitMs, undefined, { signal });
@@ -83,11 +85,7 @@ export class Delivery {
     }
   }
 
-  async #attempt(
-    topicId: string,
-    record: KafkaRecord,
-    signal: AbortSignal,
-  ): Promise<Omit<Stall, "since"> | undefined> {
+  async #attempt(topicId: string, record: KafkaRecord, signal: AbortSignal): Promise<Obstacle | undefined> {
     const { engine, limits, subscription } = this.#parts;
     const { backlogMax, isOrdered } = this.#consumption;
     const { partition, offset, key } = record;
@@ -104,23 +102,18 @@ export class Delivery {
       return { status: "throttled", message: `The next record must wait until ${earlier} has completed` };
     const after = { topicId, partition, offset: offset + 1n };
     try {
-      try {
-        const invoke = (await prepareRecord(engine, limits, subscription, record))();
-        const order = lane === undefined ? [] : [this.#progress.lanes.change(lane, { id: invoke.id })];
-        const rejection = await this.#propose(invoke, [this.#position(after), ...order], signal);
-        // The object's queue is full, or the handler has changed since the record was prepared.
-        if (rejection !== undefined) return { status: "throttled", message: rejection.message };
-        this.#backlog.add(invoke.id);
-        this.started += 1;
-      } catch (error) {
-        if (!(error instanceof HoldfastError) || !isAboutRecord(error)) throw error;
-        await this.skip(offset, after, error.message, signal);
-      }
-      return undefined;
+      const invoke = (await prepareRecord(engine, limits, subscription, record))();
+      const order = lane === undefined ? [] : [this.#progress.lanes.change(lane, { id: invoke.id })];
+      const rejection = await this.#propose(invoke, [this.#position(after), ...order], signal);
+      // The object's queue is full, or the handler has changed since the record was prepared.
+      if (rejection !== undefined) return { status: "throttled", message: rejection.message };
+      this.#backlog.add(invoke.id);
+      this.started += 1;
     } catch (error) {
-      if (!(error instanceof HoldfastError) || !TEMPORARY_CODES.has(error.code)) throw error;
-      return { status: error.code.endsWith("-not-found") ? "failing" : "throttled", message: error.message };
+      if (!(error instanceof HoldfastError) || !isAboutRecord(error)) throw error;
+      await this.skip(offset, after, error.message, signal);
     }
+    return undefined;
   }
 
   /** Stores positions. */
@@ -173,6 +166,12 @@ export class Delivery {
     }
     return undefined;
   }
+}
+
+/** Rethrows the error unless it is temporary. */
+function obstacleOf(error: unknown): Obstacle {
+  if (!(error instanceof HoldfastError) || !TEMPORARY_CODES.has(error.code)) throw error;
+  return { status: error.code.endsWith("-not-found") ? "failing" : "throttled", message: error.message };
 }
 
 /** A server-side error is never a reason to skip a record. */

@@ -12,7 +12,7 @@ import { Delivery, type DeliveryParts, type Stall } from "./delivery.ts";
 import { loadPositions, skipGaps, type Session } from "./positions.ts";
 import { consumptionOf, type Consumption } from "./properties.ts";
 import { findSink } from "./record-call.ts";
-import { describeError, TopicClient, type FetchedPartition } from "./topic-client.ts";
+import { describeError, TopicClient, type Fetched } from "./topic-client.ts";
 
 /** The minimum and maximum delay after a failed session. The delay doubles with each failure. */
 const [RETRY_MS_MIN, RETRY_MS_MAX] = [100, 5_000];
@@ -128,12 +128,12 @@ export class Reader {
       this.#closing.signal.throwIfAborted();
       const layout = await client.layout();
       const session = { engine, subscription, client, layout, delivery: this.delivery, signal };
-      const durable = await loadPositions(session, this.#consumption, () => this.#isCreating);
+      const offsets = await loadPositions(session, this.#consumption, () => this.#isCreating);
       this.ends = await client.offsets("latest");
       this.#requireSink();
       this.#positioned.resolve();
-      reading = this.#read(session, durable);
-      await Promise.race([reading, this.#review(session, durable)]);
+      reading = this.#read(session, offsets);
+      await Promise.race([reading, this.#review(session, offsets)]);
     } finally {
       end();
       // A proposal that the engine is holding must be applied before the next session reads the positions.
@@ -147,13 +147,11 @@ export class Reader {
     findSink(engine.tables, subscription.service, subscription.handler);
   }
 
-  /** Keeps at most one response per broker in memory. Returns if the positions must be read again. */
-  async #read(session: Session, durable: bigint[]): Promise<void> {
+  /** Advances `offsets`, and keeps at most one response per broker in memory. Returns if the positions must be read again. */
+  async #read(session: Session, offsets: bigint[]): Promise<void> {
     const { client, layout, signal } = session;
-    const fetchFrom = (
-      node: number,
-    ): Promise<readonly [number, Awaited<ReturnType<TopicClient["fetch"]>>]> => {
-      const response = client.fetch(layout, node, [...durable]).then((fetched) => [node, fetched] as const);
+    const fetchFrom = (node: number): Promise<readonly [number, Fetched]> => {
+      const response = client.fetch(layout, node, [...offsets]).then((fetched) => [node, fetched] as const);
       response.catch(() => undefined);
       return response;
     };
@@ -161,45 +159,40 @@ export class Reader {
     for (;;) {
       signal.throwIfAborted();
       const [node, fetched] = await Promise.race(responses.values());
-      if (fetched === "out-of-range") return await skipGaps(session, node, durable);
+      if (fetched === "out-of-range") return await skipGaps(session, node, offsets);
       this.#failing = undefined;
-      for (const partition of fetched) await this.#deliver(session, partition, durable);
+      let count = 0;
+      for (const { partition, records, next } of fetched) {
+        for (const record of records) {
+          await this.delivery.deliver(layout.id, record, signal);
+          offsets[partition] = record.offset + 1n;
+          if (++count % SLICE_RECORDS === 0) await this.delivery.flush();
+        }
+        if (next <= (offsets[partition] ?? 0n)) continue;
+        await this.delivery.moveTo([{ topicId: layout.id, partition, offset: next }], signal);
+        offsets[partition] = next;
+      }
       // Reinserting moves the broker to the end, so that a busy broker cannot starve the others.
       responses.delete(node);
       responses.set(node, fetchFrom(node));
     }
   }
 
-  async #deliver(
-    { layout, delivery, signal }: Session,
-    { partition, records, next }: FetchedPartition,
-    durable: bigint[],
-  ): Promise<void> {
-    let applied = durable[partition] ?? 0n;
-    let count = 0;
-    for (const record of records) {
-      await delivery.deliver(layout.id, record, signal);
-      applied = record.offset + 1n;
-      if (++count % SLICE_RECORDS !== 0) continue;
-      await delivery.flush();
-      durable[partition] = applied;
-    }
-    if (next > applied) await delivery.moveTo([{ topicId: layout.id, partition, offset: next }], signal);
-    await delivery.flush();
-    durable[partition] = next > applied ? next : applied;
-  }
-
   /** Returns when the layout has changed. */
-  async #review({ client, layout, signal }: Session, durable: readonly bigint[]): Promise<void> {
+  async #review({ client, layout, signal }: Session, applied: readonly bigint[]): Promise<void> {
     let committed: readonly bigint[] = [];
     for (;;) {
       await sleep(REVIEW_MS, undefined, { signal });
       if (!isDeepStrictEqual(await client.layout(), layout)) return;
       this.ends = await client.offsets("latest");
       this.#requireSink();
-      const offsets = [...durable];
+      const offsets = [...applied];
       try {
-        if (!isDeepStrictEqual(offsets, committed)) await client.commit(offsets);
+        if (!isDeepStrictEqual(offsets, committed)) {
+          // The group must never be ahead of the log.
+          await this.delivery.flush();
+          await client.commit(offsets);
+        }
         committed = offsets;
         this.commitStall = undefined;
       } catch (error) {

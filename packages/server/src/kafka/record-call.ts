@@ -15,7 +15,7 @@ import type { KafkaRecord } from "./topic-client.ts";
 export type RecordLimits = Pick<IngressSettings, "bodyBytesMax" | "keyBytesMax" | "jsonDepthMax">;
 export type InvokeRecord = Extract<RecordBody, { readonly kind: "invoke" }>;
 
-/** The errors that say nothing about the record. Every other `HoldfastError` is a failure of that record. */
+/** The codes of errors that the record did not cause. The record is retried until they are resolved. */
 export const TEMPORARY_CODES: ReadonlySet<string> = new Set([
   "service-not-found",
   "handler-not-found",

@@ -20,12 +20,15 @@ export type KafkaRecord = {
   readonly value: Uint8Array | null;
 };
 
-export type FetchedPartition = {
+type FetchedPartition = {
   readonly partition: number;
   readonly records: Iterable<KafkaRecord>;
   /** The offset after the last batch. It also skips transaction markers, aborted records and compacted records. */
   readonly next: bigint;
 };
+
+/** "out-of-range" means that one of the requested offsets does not exist. */
+export type Fetched = readonly FetchedPartition[] | "out-of-range";
 
 /** `id` changes if the topic is recreated. `leaders` has the node ID of each partition's leader. */
 export type TopicLayout = { readonly id: string; readonly leaders: readonly number[] };
@@ -113,12 +116,8 @@ export class TopicClient {
     });
   }
 
-  /** Fetches from the partitions that `node` leads. Resolves with "out-of-range" if one of the offsets does not exist. */
-  async fetch(
-    { id, leaders }: TopicLayout,
-    node: number,
-    offsets: readonly bigint[],
-  ): Promise<readonly FetchedPartition[] | "out-of-range"> {
+  /** Fetches from the partitions that `node` leads. */
+  async fetch({ id, leaders }: TopicLayout, node: number, offsets: readonly bigint[]): Promise<Fetched> {
     const common = { currentLeaderEpoch: -1, lastFetchedEpoch: -1, partitionMaxBytes: PARTITION_BYTES_MAX };
     const partitions = offsets.flatMap((fetchOffset, partition) =>
       leaders[partition] === node ? [{ ...common, partition, fetchOffset }] : [],
