@@ -252,9 +252,20 @@ describe("stream tokens", () => {
     assert.equal(await browser.cancelStream("stop", { token }), 2);
     assert.deepEqual(await take(events, 2), ["<cancelled>", "<cancelled>"]);
     await events.return();
+  });
 
-    const named = await client.streamToken("stop", { cancel: true, invocationId });
-    assert.equal(await browser.cancelStream("stop", { token: named }), 1);
-    assert.deepEqual(await take(browser.stream("stop", { token: named })), ["<cancelled>"]);
+  it("cancels a named invocation only if it has written to the stream", async () => {
+    const { invocationId } = await client.send(writer.hang, "named");
+    await client.send(writer.hang, "named");
+    const events = client.stream("named");
+    assert.deepEqual(await take(events, 2), ["started", "started"]);
+    await events.return();
+    const tokenFor = (name: string) => client.streamToken(name, { cancel: true, invocationId });
+    assert.equal(await client.cancelStream("unrelated", { invocationId }), 0);
+    assert.equal(await browser.cancelStream("unrelated", { token: await tokenFor("unrelated") }), 0);
+    const token = await tokenFor("named");
+    assert.equal(await browser.cancelStream("named", { token }), 1);
+    assert.deepEqual(await take(browser.stream("named", { token })), ["started", "<cancelled>"]);
+    assert.equal(await client.cancelStream("named"), 1);
   });
 });

@@ -51,7 +51,7 @@ export interface StreamTokenOptions {
   readonly scope?: string | undefined;
   /** Default: 15 minutes. The maximum is 24 hours. */
   readonly expiresIn?: Duration | undefined;
-  /** If true, the token can also cancel the stream's in-flight writers, or the invocation if one is given. */
+  /** If true, the token can also cancel in-flight invocations that have written to the stream. */
   readonly cancel?: boolean | undefined;
   /** Restricts the token to one invocation. */
   readonly invocationId?: string | undefined;

@@ -54,8 +54,7 @@ export class LocalStreams {
 
   async cancel(name: string, { scope, token, invocationId }: CancelStreamOptions): Promise<number> {
     const stream = localStreamName(name, scope);
-    const grant = token === undefined ? { ...FULL_GRANT, invocationId } : await this.#grant(stream, token);
-    return cancelWriters(this.#engine, stream, grant, invocationId);
+    return cancelWriters(this.#engine, stream, await this.#grant(stream, token), invocationId);
   }
 
   async #running(): Promise<LocalStreams> {

@@ -8,8 +8,10 @@ import { grantedInvocation, type StreamGrant } from "./stream-tokens.ts";
 export const CANCELS_PER_SLICE = 32;
 
 /**
- * Cancels the in-flight writers of a stream, or only the `requested` one, and returns their number. An invocation that has
- * not written yet can be cancelled only if the grant itself names it.
+ * Cancels the in-flight writers of a stream, or only the `requested` one, and returns their number.
+ *
+ * Invariant: no grant cancels an invocation that has not written to the stream. An invocation ID is not a secret, because
+ * awakeable IDs contain it, and without authentication every caller can create a grant.
  */
 export async function cancelWriters(
   engine: EngineAccess,
@@ -20,8 +22,8 @@ export async function cancelWriters(
   if (!grant.mayCancel) throw new HoldfastError("stream-token-insufficient", { action: "cancellation" });
   const only = grantedInvocation(grant, requested);
   const writers = engine.tables.sequences.streams.get(streamKey(stream))?.writers;
-  const isAllowed = (id: string): boolean => id === grant.invocationId || writers?.has(id) === true;
-  const ids = only === undefined ? [...(writers?.keys() ?? [])] : [only].filter(isAllowed);
+  if (writers === undefined || (only !== undefined && !writers.has(only))) return 0;
+  const ids = only === undefined ? [...writers.keys()] : [only];
   let cancelled = 0;
   for (let at = 0; at < ids.length; at += CANCELS_PER_SLICE) {
     const slice = ids.slice(at, at + CANCELS_PER_SLICE);

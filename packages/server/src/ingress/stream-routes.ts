@@ -60,10 +60,8 @@ export async function handleStream(
   } else if (verb === "cancel") {
     const grant = grantOf(context, stream, token);
     const { invocation } = readQuery(query, { invocation: true, token: true });
-    // A backend could create a token for any invocation, so it has the rights of that token.
-    const rights = token === undefined ? { ...grant, invocationId: invocation } : grant;
     const response: CancelStreamResponse = {
-      cancelled: await cancelWriters(context.engine, stream, rights, invocation),
+      cancelled: await cancelWriters(context.engine, stream, grant, invocation),
     };
     sendJson(res, 202, response);
   } else await read(context, req, res, { stream, query, grant: grantOf(context, stream, token) });
