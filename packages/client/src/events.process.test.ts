@@ -68,6 +68,19 @@ describe("one event", () => {
     await assert.rejects(client.emit(paid, { order: 1 }), { code: "event-invalid", message: /order: / });
   });
 
+  it("sends the payload as it was at the time of the call", async () => {
+    const [payload, scope] = [{ order: "first" }, "reused"];
+    const sending: Array<Promise<unknown>> = [client.emit(paid, payload, { scope })];
+    payload.order = "second";
+    sending.push(client.emitAll([{ event: paid, payload, scope }]));
+    payload.order = "third";
+    await Promise.all(sending);
+    const booked = client.stream("booked", { scope });
+    const items = (await take(booked, 4)).filter((each) => each !== "<succeeded>");
+    assert.deepEqual(new Set(items), new Set([{ order: "first" }, { order: "second" }]));
+    await booked.return();
+  });
+
   it("is sent to a second server only if it has an ID", async () => {
     let requests = 0;
     const fetch = () => Promise.reject(new Error(`connection ${++requests} broke`));
@@ -121,6 +134,8 @@ describe("a list of events", () => {
       assert.deepEqual([status, details?.index], [400, 1], JSON.stringify(entry));
     }
     assert.equal((await post("events", { events: Array.from({ length: 101 }, () => valid) }))[0], 400);
+    const list = ["j", "j".repeat(2_000)].map((order) => ({ event: paid, payload: { order }, id: "j" }));
+    await assert.rejects(client.emitAll(list), { code: "event-invalid", message: /^events\[1\]: / });
     const waiter = await client.send(writer.wait, "j");
     assert.equal((await post("events", { events: [valid] }))[1].results[0]?.status, "Accepted");
     assert.deepEqual(await waiter.attach(), valid.payload);

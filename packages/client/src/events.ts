@@ -2,6 +2,7 @@
 import {
   encodeEvent,
   requireListLength,
+  throwForEntry,
   validatePayload,
   type EncodedEvent,
   HoldfastError,
@@ -41,12 +42,15 @@ export async function emitEvents(transport: Transport, list: readonly EventToSen
 }
 
 async function encode(event: EventToSend): Promise<EncodedEvent> {
-  return encodeEvent(event, await validatePayload(event));
+  const validated = validatePayload(event);
+  return encodeEvent(event, "then" in validated ? await validated : validated);
 }
 
 async function encodeAll(list: readonly EventToSend[]): Promise<EncodedEvent[]> {
   requireListLength(list.length);
-  return await Promise.all(list.map(encode));
+  return await Promise.all(
+    list.map((event, index) => encode(event).catch((error: unknown) => throwForEntry(error, index))),
+  );
 }
 
 function toBase64(bytes: Uint8Array): string {

@@ -86,20 +86,27 @@ export function requireListLength(length: number): void {
     throw invalid(`the list has ${length} events, but the limit is ${EVENT_LIST_MAX}. Send several lists`);
 }
 
-/** Runs the event's schema, if it has one. Await the result and pass it to `encodeEvent`. */
-export function validatePayload({ event, payload }: EventToSend): ReturnType<Validate> | undefined {
-  return (event as Definition | undefined)?.schema?.["~standard"].validate(payload);
+/** Rethrows the error of a list's entry. A HoldfastError gets the entry's index in its message and details. */
+export function throwForEntry(error: unknown, index: number): never {
+  if (!(error instanceof HoldfastError)) throw error;
+  const message = `events[${index}]: ${error.message}`;
+  throw new HoldfastError(error.code, { ...error.details, index }, { message });
+}
+
+/**
+ * Runs the event's schema, if it has one. Pass the result to `encodeEvent`. Await it only if it is a promise, because the
+ * sender may modify the payload as soon as `emit` returns.
+ */
+export function validatePayload({ event, payload }: EventToSend): ReturnType<Validate> {
+  return (event as Definition | undefined)?.schema?.["~standard"].validate(payload) ?? {};
 }
 
 /** Derives the key of an event and encodes its payload. Throws `event-invalid` or UnstorableValueError. */
-export function encodeEvent(
-  { event, payload, ...options }: EventToSend,
-  validated: Validated | undefined,
-): EncodedEvent {
+export function encodeEvent({ event, payload, ...options }: EventToSend, validated: Validated): EncodedEvent {
   const { name, keyOf } = (event ?? {}) as Partial<Definition>;
   if (typeof name !== "string")
     throw invalid('pass the result of event(), or an object such as { name: "paid" }');
-  const [issue] = validated?.issues ?? [];
+  const [issue] = validated.issues ?? [];
   if (issue !== undefined) {
     const path = (issue.path ?? []).map((part) => String((part as { key?: unknown }).key ?? part)).join(".");
     throw invalid(

@@ -483,6 +483,7 @@ export {
   encodeEvent,
   requireListLength,
   requireValidEvent,
+  throwForEntry,
   validatePayload,
   type EmitResponse,
   type EmitResult,

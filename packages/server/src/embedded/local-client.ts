@@ -23,7 +23,6 @@ import {
   type AnyWorkflowRef,
   type ArgsOf,
   type Failure,
-  requireListLength,
   type CancelStreamOptions,
   type EmitResponse,
   type EmitResult,
@@ -72,7 +71,7 @@ import { schemaOfPromise } from "../ingress/promises.ts";
 import { requireFlow, requireQueueing, requireScope } from "../ingress/scopes.ts";
 import { workflowNotStarted } from "../ingress/targets.ts";
 import { changesOf, type LimitRules } from "./limit-rules.ts";
-import { prepareLocalEvent, prepareLocalInput } from "./local-input.ts";
+import { prepareLocalEvent, prepareLocalEvents, prepareLocalInput } from "./local-input.ts";
 import { describeInvocation, listInvocations } from "./local-invocations.ts";
 import { localSchedules } from "./local-schedules.ts";
 import { localStreamName, LocalStreams } from "./local-streams.ts";
@@ -359,8 +358,7 @@ export class LocalClient {
   async emitAll<Inputs extends readonly unknown[]>(
     events: readonly [...EventList<Inputs>],
   ): Promise<EmitResult[]> {
-    requireListLength(events.length);
-    return sendEvents(this.#engine, await Promise.all(events.map(prepareLocalEvent)));
+    return sendEvents(this.#engine, await prepareLocalEvents(events));
   }
 
   async #propose(action: RecordBody): Promise<void> {

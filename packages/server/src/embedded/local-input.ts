@@ -3,7 +3,9 @@
 import {
   encodeEvent,
   encodeValue,
+  requireListLength,
   requireRawBytes,
+  throwForEntry,
   validatePayload,
   type EncodedEvent,
   type EventToSend,
@@ -60,5 +62,15 @@ export function prepareLocalInput(
 }
 
 export async function prepareLocalEvent(event: EventToSend): Promise<EncodedEvent> {
-  return encodeEvent(event, await validatePayload(event));
+  const validated = validatePayload(event);
+  return encodeEvent(event, "then" in validated ? await validated : validated);
+}
+
+export function prepareLocalEvents(list: readonly EventToSend[]): Promise<EncodedEvent[]> {
+  requireListLength(list.length);
+  return Promise.all(
+    list.map((event, index) =>
+      prepareLocalEvent(event).catch((error: unknown) => throwForEntry(error, index)),
+    ),
+  );
 }

@@ -104,6 +104,16 @@ describe("readers of the test engine", () => {
   });
 });
 
+it("sends the payload as it was at the time of the call", async () => {
+  await using engine = await createTestEngine({ services: [clock] });
+  const waiter = await engine.send(clock.wait, "a");
+  const payload = { topic: "a", text: "sent" };
+  const sending = engine.emit(note, payload);
+  payload.text = "modified";
+  await sending;
+  assert.equal(await waiter.attach(), "sent");
+});
+
 it("restores streams, tokens, lists, event IDs, open batches and waiters from a backup", async () => {
   const { path } = new TemporaryDirectory();
   const services = [clock, notebook];
