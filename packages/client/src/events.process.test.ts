@@ -57,6 +57,8 @@ describe("one event", () => {
       ["events/1st", "{}", "event-invalid"],
       ["events/a?id=1", "{}", "event-invalid", { "idempotency-key": "2" }],
       ["events/a?delay=1s", "{}", "request-invalid"],
+      ["events/a?id=caf%E9", "{}", "request-invalid"],
+      ["events", '{"events": [], "scope": "acme"}', "event-invalid"],
       ["events/a", "{", "body-invalid-json"],
       ["events/a", "[".repeat(99) + "]".repeat(99), "body-invalid-json"],
       ["events/a", "{}", "content-type-mismatch", { "content-type": "text/plain" }],

@@ -268,4 +268,15 @@ describe("stream tokens", () => {
     assert.deepEqual(await take(browser.stream("named", { token })), ["started", "<cancelled>"]);
     assert.equal(await client.cancelStream("named"), 1);
   });
+
+  it("rejects options in the body instead of ignoring them", async () => {
+    for (const verb of ["token", "cancel"]) {
+      const response = await fetch(`${server.url}/restate/streams/a/${verb}`, {
+        method: "POST",
+        headers: { ...BACKEND, "content-type": "application/json" },
+        body: JSON.stringify({ invocation: "inv_1" }),
+      });
+      assert.partialDeepStrictEqual(await response.json(), { error: "request-invalid" }, verb);
+    }
+  });
 });

@@ -5,6 +5,7 @@ import {
   requireListLength,
   requireValidEvent,
   roundedInteger,
+  throwForEntry,
   type EncodedEvent,
 } from "@holdfast/protocol";
 
@@ -22,17 +23,17 @@ const TEXT_FIELDS = new Set(["name", "key", "id", "scope", "base64"]);
 
 /** Throws if any event is invalid. `details.index` identifies that event. */
 export function parseEventList(body: Uint8Array, request: EventListRequest): EncodedEvent[] {
-  const { events } = (parseBody(body, request.contentType) ?? {}) as { readonly events?: unknown };
-  if (!Array.isArray(events)) throw invalid('the body must have the form { "events": [...] }');
+  const list = (parseBody(body, request.contentType) ?? {}) as { readonly events?: unknown };
+  const { events } = list;
+  if (!Array.isArray(events) || Object.keys(list).length > 1)
+    throw invalid('the body must have the form { "events": [...] }, without other fields');
   requireListLength(events.length);
   rejectRounded(roundedInteger(body));
   return events.map((entry: unknown, index) => {
     try {
       return requireValidEvent(eventOf(entry, request));
     } catch (error) {
-      if (!(error instanceof HoldfastError)) throw error;
-      const message = `events[${index}]: ${error.message}`;
-      throw new HoldfastError(error.code, { ...error.details, index }, { message });
+      return throwForEntry(error, index);
     }
   });
 }

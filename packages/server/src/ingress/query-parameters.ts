@@ -9,6 +9,12 @@ export function readQuery<Name extends string>(
   query: string,
   known: Readonly<Record<Name, true | readonly string[]>>,
 ): Partial<Record<Name, string>> {
+  try {
+    // URLSearchParams replaces invalid bytes with U+FFFD, which would make different event IDs equal.
+    decodeURIComponent(query);
+  } catch {
+    throw invalid("the query is not valid percent-encoded UTF-8");
+  }
   const values: Partial<Record<Name, string>> = {};
   for (const [given, value] of new URLSearchParams(query)) {
     if (!Object.hasOwn(known, given))

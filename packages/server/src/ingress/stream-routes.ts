@@ -45,6 +45,7 @@ export async function handleStream(
     name: requireStreamName((verb === undefined ? path : path.slice(0, -1)).join("/")),
     scope,
   };
+  if (verb !== undefined) requireNoBody(req);
   const token = streamTokenOf(req);
   if (verb === "token") {
     if (token !== undefined)
@@ -65,6 +66,13 @@ export async function handleStream(
     };
     sendJson(res, 202, response);
   } else await read(context, req, res, { stream, query, grant: grantOf(context, stream, token) });
+}
+
+/** Ignoring a restriction in the body would create an unrestricted token, or cancel all writers. */
+function requireNoBody({ headers }: HttpRequest): void {
+  if (headers["transfer-encoding"] === undefined && Number(headers["content-length"] ?? 0) === 0) return;
+  const reason = "this route takes no body. Pass the options as query parameters";
+  throw new HoldfastError("request-invalid", { reason });
 }
 
 function grantOf(context: IngressContext, stream: StreamName, token: string | undefined): StreamGrant {
