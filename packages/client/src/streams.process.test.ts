@@ -279,4 +279,11 @@ describe("stream tokens", () => {
       assert.partialDeepStrictEqual(await response.json(), { error: "request-invalid" }, verb);
     }
   });
+
+  it("replaces an Authorization header of the client", async () => {
+    const invocationId = await written("header", [1]);
+    const token = await client.streamToken("header", { invocationId });
+    const user = connect({ url: server.url, headers: { Authorization: "Bearer user" }, fetch });
+    assert.deepEqual(await take(user.stream("header", { token })), [1, "<succeeded>"]);
+  });
 });

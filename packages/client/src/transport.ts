@@ -95,8 +95,9 @@ export class Transport {
 }
 
 /**
- * Drops headers that have no value. Throws a TypeError for characters that are invalid in a header, because `fetch` would
- * otherwise fail as if the server were unreachable.
+ * Drops headers that have no value. If names differ only in case, keeps the last header, because `fetch` would join their
+ * values. Throws a TypeError for characters that are invalid in a header, because `fetch` would otherwise fail as if the
+ * server were unreachable.
  */
 function sendable(headers: Readonly<Record<string, string>>): Record<string, string> {
   const given = Object.entries(headers).filter(([, value]) => value !== undefined && value !== null);
@@ -107,7 +108,7 @@ function sendable(headers: Readonly<Record<string, string>>): Record<string, str
       `The header ${JSON.stringify(name)} cannot contain ${JSON.stringify(odd)}. Encode the value, for example with encodeURIComponent.`,
     );
   }
-  return Object.fromEntries(given);
+  return Object.fromEntries(new Map(given.map((header) => [header[0].toLowerCase(), header])).values());
 }
 
 /** Encodes an input or payload. Throws UnstorableValueError. */
