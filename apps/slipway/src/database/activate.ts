@@ -60,7 +60,7 @@ export interface Activation {
  * deployment. If the database runs transactions concurrently, the statement waits for other transactions that hold the lock,
  * so that subsequent reads see their writes.
  */
-async function lockEnvironment(change: Change, environment: string): Promise<void> {
+export async function lockEnvironment(change: Change, environment: string): Promise<void> {
   await change
     .updateTable("environment")
     .set((row) => ({ routeVersion: row("routeVersion", "+", 0) }))

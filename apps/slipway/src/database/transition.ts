@@ -51,7 +51,8 @@ export async function transition(change: Change, wanted: Transition): Promise<bo
     (RUNNING.includes(row.status) || (await hasReleased(change, deployment)));
   const reason = wanted.supersededBy === undefined ? wanted.failure : replacedBy(wanted.supersededBy);
   const failure = isReleased ? afterRelease(reason) : reason;
-  const isEnd = isFinal(to) || to === "ready";
+  // A held deployment stops without ever having been ready.
+  const isEnd = isFinal(to) || to === "ready" || to === "stopped";
   const { numUpdatedRows } = await change
     .updateTable("deployment")
     .set({

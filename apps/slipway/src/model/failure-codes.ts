@@ -178,7 +178,7 @@ export const FAILURES = {
   },
   superseded_by_newer: {
     meaning: "A newer deployment superseded this one.",
-    hint: "No action is required.",
+    hint: "If the newer deployment lacks changes that you need, deploy them again.",
     isRetryable: false,
   },
   project_deleted: {

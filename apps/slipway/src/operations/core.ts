@@ -13,7 +13,13 @@ export interface Core extends Machine {
 /** Thrown when a request is rejected. The message gives the reason and the next action. */
 export class RefusedError extends Error {
   override readonly name = "RefusedError";
-  readonly code: "not_found" | "invalid" | "conflict" | "name_taken" | "project_denied";
+  readonly code:
+    | "not_found"
+    | "invalid"
+    | "conflict"
+    | "environment_changed"
+    | "name_taken"
+    | "project_denied";
 
   constructor(code: RefusedError["code"], message: string) {
     super(message);

@@ -46,19 +46,34 @@ export function historyOf(reader: Reader, environmentId: string) {
 
 /** Returns the deployment that a rollback would switch to. */
 export async function previousOf(reader: Reader, environmentId: string): Promise<string | undefined> {
+  return (await earlierVersionsOf(reader, environmentId)).way[0];
+}
+
+/**
+ * Returns the versions to offer for a rollback. The list starts with the versions that repeated rollbacks would reach, in
+ * that order, and continues with the other versions that are older than the live one.
+ */
+export async function rollbackTargetsOf(reader: Reader, environmentId: string): Promise<readonly string[]> {
+  const { way, older } = await earlierVersionsOf(reader, environmentId);
+  return [...new Set([...way, ...older])];
+}
+
+async function earlierVersionsOf(reader: Reader, environmentId: string) {
   const startable = await reader
     .selectFrom("deployment")
     .innerJoin("environment", "environment.id", "deployment.environmentId")
-    .select("deployment.id")
-    .where("environmentId", "=", environmentId)
+    .innerJoin("deployment as live", "live.id", "environment.liveId")
+    .select(["deployment.id", "deployment.number", "live.number as liveNumber"])
+    .where("deployment.environmentId", "=", environmentId)
     .whereRef("deployment.id", "!=", "environment.liveId")
-    .where("liveAt", "is not", null)
+    .where("deployment.liveAt", "is not", null)
     // Include a deployment that another rollback is currently starting.
-    .where("status", "in", ["ready", "stopped", ...UNDER_WAY])
-    .orderBy("number", "desc")
+    .where("deployment.status", "in", ["ready", "stopped", ...UNDER_WAY])
+    .orderBy("deployment.number", "desc")
     .execute();
-  return wayBack(
-    await historyOf(reader, environmentId),
-    startable.map(({ id }) => id),
-  )[0];
+  const ids = startable.map(({ id }) => id);
+  return {
+    way: wayBack(await historyOf(reader, environmentId), ids),
+    older: startable.filter(({ number, liveNumber }) => number < liveNumber).map(({ id }) => id),
+  };
 }

@@ -21,8 +21,9 @@ import { failureOf, giveUp } from "../workflows/give-up.ts";
 import { ensureBranch } from "./branches.ts";
 import { RefusedError, type Core } from "./core.ts";
 import { ensurePlace, type Destination, type Place } from "./places.ts";
+import { requireRevision, type Guard } from "./revision.ts";
 
-export interface NewDeployment extends Destination {
+export interface NewDeployment extends Destination, Guard {
   readonly source: DeploymentSource;
   /** The source tree, if it is already stored. No upload is needed then. */
   readonly tree?: Pick<Tree, "digest">;
@@ -78,6 +79,7 @@ export class Deployments {
         await forgetTag(change, place.projectId, source.tag);
       const known = (await findByKey(change, place, wanted)) ?? (await findSamePush(change, place, source));
       if (known !== undefined) return { begun: known, replaced: [] };
+      await requireRevision(change, place.environmentId, wanted);
       const made = await this.#insert(change, place, wanted, at);
       await notePlace(change, made, warnings, at);
       return { begun: made, replaced: await supersedeWaiting(change, made, at) };
@@ -149,7 +151,7 @@ export class Deployments {
   async redeploy(
     id: string,
     actor: string,
-    options: Pick<NewDeployment, "environment" | "clientKey" | "scope"> = {},
+    options: Pick<NewDeployment, "environment" | "clientKey" | "scope" | "ifRevision"> = {},
   ): Promise<BegunDeployment> {
     const row = await this.#core.database.read
       .selectFrom("deployment")

@@ -10,15 +10,13 @@ import { PRODUCTION } from "../model/production.ts";
 import { RefusedError, type Core } from "./core.ts";
 import { factsOf, previousOf } from "./deployment-facts.ts";
 import { submitRequest } from "./requests.ts";
+import { requireRevision, type Guard } from "./revision.ts";
 import { endAbandoned } from "./watch.ts";
 
-export interface Intent {
+export interface Intent extends Guard {
   readonly actor: string;
   readonly reason?: string;
 }
-
-/** `seen` is the deployment that the user saw as live, or null if the user saw no live deployment. */
-type GuardedIntent = Intent & { readonly seen?: string | null };
 
 /** Switches environments' traffic between deployments, and stops and restarts environments. */
 export class Environments {
@@ -28,11 +26,8 @@ export class Environments {
     this.#core = core;
   }
 
-  /**
-   * Makes a deployment live in its environment. Starts the deployment first if it has stopped. If `seen` is no longer the
-   * live deployment, changes nothing and returns the current live deployment.
-   */
-  async promote(deployment: string, intent: GuardedIntent): Promise<Activation> {
+  /** Makes a deployment live in its environment. Starts the deployment first if it has stopped. */
+  async promote(deployment: string, intent: Intent): Promise<Activation> {
     const { environmentId } = await this.#require("promote", deployment, ["it is already live"]);
     return this.#activate(environmentId, "promote", deployment, intent);
   }
@@ -67,8 +62,11 @@ export class Environments {
   }
 
   /** Stops the live deployment. Requests then get an offline page. */
-  async stop(environmentId: string, actor: string): Promise<void> {
-    const invocationId = await this.#submit({ environmentId, kind: "stop", deploymentId: null, actor });
+  async stop(environmentId: string, actor: string, guard: Guard = {}): Promise<void> {
+    const invocationId = await this.#submit(
+      { environmentId, kind: "stop", deploymentId: null, actor },
+      guard,
+    );
     await this.#core.engine.handle(invocationId).attach();
   }
 
@@ -109,9 +107,10 @@ export class Environments {
    * Releases the hold after a rollback. The next deployment that becomes ready goes live, even if it started before the
    * rollback.
    */
-  async unpin(environmentId: string, actor: string): Promise<void> {
+  async unpin(environmentId: string, actor: string, guard: Guard = {}): Promise<void> {
     const { database, clock } = this.#core;
     await database.change(async (change) => {
+      await requireRevision(change, environmentId, guard);
       const row = await change
         .selectFrom("environment")
         .select(["projectId", "heldUpTo"])
@@ -133,14 +132,15 @@ export class Environments {
   }
 
   /** Stops a deployment. If it is live, requests then get an offline page. */
-  async stopDeployment(deployment: string, actor: string): Promise<void> {
+  async stopDeployment(deployment: string, actor: string, guard: Guard = {}): Promise<void> {
     const { database, clock, desired } = this.#core;
     const { environmentId, isLive, status } = await this.#require("stop", deployment, [
       "it is not running (status: stopped)",
     ]);
-    if (isLive) return this.stop(environmentId, actor);
-    if (status === "stopped") return;
+    if (isLive) return this.stop(environmentId, actor, guard);
     await database.change(async (change) => {
+      await requireRevision(change, environmentId, guard);
+      if (status === "stopped") return;
       const at = clock.now();
       const outcome = await stopUnvisited(change, environmentId, deployment, at);
       if (outcome === "visited")
@@ -196,11 +196,12 @@ export class Environments {
     return facts;
   }
 
-  async #submit(wanted: Omit<NewRequest, "id">): Promise<string> {
+  async #submit(wanted: Omit<NewRequest, "id">, guard: Guard = {}): Promise<string> {
     const { database, clock } = this.#core;
-    const id = await database.change((change) =>
-      acceptRequest(change, { ...wanted, id: randomUUID() }, clock.now()),
-    );
+    const id = await database.change(async (change) => {
+      await requireRevision(change, wanted.environmentId, guard);
+      return acceptRequest(change, { ...wanted, id: randomUUID() }, clock.now());
+    });
     return submitRequest(this.#core, id);
   }
 
@@ -209,24 +210,19 @@ export class Environments {
     environmentId: string,
     kind: "promote" | "rollback" | "wake",
     deployment: string,
-    { actor, reason, seen }: GuardedIntent,
+    { actor, reason, seen, ...guard }: Intent & { readonly seen?: string },
   ): Promise<Activation> {
     const { database, clock, engine } = this.#core;
     const own = randomUUID();
-    let to = deployment;
     const id = await database.change(async (change) => {
+      await requireRevision(change, environmentId, guard);
       const row = await change
         .selectFrom("environment")
         .leftJoin("deployment", "deployment.id", "environment.liveId")
         .select(["liveId", "heldUpTo", "latestNumber", "isStopped", "deployment.status"])
         .where("environment.id", "=", environmentId)
         .executeTakeFirstOrThrow();
-      if (seen !== undefined && row.liveId !== seen) {
-        if (row.liveId === null)
-          throw new RefusedError("conflict", "This environment has no live deployment.");
-        to = row.liveId;
-        return undefined;
-      }
+      if (seen !== undefined && row.liveId !== seen) return undefined;
       const isLive = row.liveId === deployment;
       if (kind === "wake" && isLive && row.status === "ready" && row.isStopped === 0) {
         const pending = await pendingRequests(change, environmentId);
@@ -242,7 +238,7 @@ export class Environments {
       const wanted = { id: own, environmentId, kind, deploymentId: deployment, actor };
       return acceptRequest(change, { ...wanted, ...(reason !== undefined && { reason }) }, clock.now());
     });
-    const unchanged = { outcome: "unchanged", to } as const;
+    const unchanged = { outcome: "unchanged", to: deployment } as const;
     if (id === undefined) return unchanged;
     const made = await engine.handle<Activation | null>(await submitRequest(this.#core, id)).attach();
     // If identical requests run concurrently, only the first reports the switch.

@@ -14,17 +14,21 @@ export interface RequestView {
   readonly acceptedAt: number;
 }
 
-/** The rollbacks, promotions and restarts in flight, by environment, oldest first. */
-export async function pendingViews(reader: Reader): Promise<ReadonlyMap<string, readonly RequestView[]>> {
+/** Returns the requests in flight other than deployments, by environment, oldest first. */
+export async function requestsInFlight(reader: Reader): Promise<ReadonlyMap<string, readonly RequestRow[]>> {
   const rows = await reader
     .selectFrom("request")
     .selectAll()
-    .where("kind", "in", ["rollback", "promote", "wake"])
+    .where("kind", "!=", "deploy")
     .orderBy("afterNumber")
     .orderBy("sequence")
     .execute();
-  const groups = Map.groupBy(rows.filter(isInFlight), ({ environmentId }) => environmentId);
-  return new Map([...groups].map(([environment, own]) => [environment, own.map(viewOf)]));
+  return Map.groupBy(rows.filter(isInFlight), ({ environmentId }) => environmentId);
+}
+
+/** Returns the views of the rollbacks, promotions and restarts among the requests. */
+export function switchViews(requests: readonly RequestRow[]): readonly RequestView[] {
+  return requests.filter(({ kind }) => kind !== "stop" && kind !== "remove").map(viewOf);
 }
 
 /**

@@ -3,10 +3,11 @@
 import type { Selectable } from "kysely";
 
 import { linkName, linksFor } from "../database/links.ts";
-import type { ActivationTable, DeploymentTable } from "../database/tables.ts";
+import type { RequestRow } from "../database/requests.ts";
+import type { ActivationTable, DeploymentTable, EnvironmentTable } from "../database/tables.ts";
 import { isDeploymentOf } from "../model/deployment-id.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
-import type { DeploymentStatus } from "../model/deployment-status.ts";
+import { UNDER_WAY, type DeploymentStatus } from "../model/deployment-status.ts";
 import { differences, type Difference, type Version } from "../model/differences.ts";
 import { FAILURES, type FailureCode } from "../model/failure-codes.ts";
 import { canRollBackTo, possibleActions, type DeploymentAction } from "../model/gate.ts";
@@ -18,9 +19,10 @@ import type { Worker } from "../model/workers.ts";
 import { readVariables } from "../workflows/desired-state.ts";
 import { branchesOf, type Branch } from "./branches.ts";
 import { RefusedError, type Core } from "./core.ts";
-import { factsOf, historyOf } from "./deployment-facts.ts";
+import { factsOf, historyOf, rollbackTargetsOf } from "./deployment-facts.ts";
 import { findPlace, type Place } from "./places.ts";
-import { pendingViews, waitsFor, type RequestView } from "./request-views.ts";
+import { requestsInFlight, switchViews, waitsFor, type RequestView } from "./request-views.ts";
+import { revisionOf } from "./revision.ts";
 import { troubleOf, type WorkflowTrouble } from "./workflow-trouble.ts";
 
 export interface ProjectView {
@@ -37,7 +39,14 @@ export interface EnvironmentView {
   readonly name: string;
   /** The host names that route to the environment. The first is the one that Slipway assigned. */
   readonly hosts: readonly string[];
+  /** Identifies the state that this view shows. Pass it as `ifRevision` to make an action conditional on that state. */
+  readonly revision: string;
   readonly live?: string;
+  readonly liveNumber?: number;
+  /** The reason, if the live deployment is not running because its last start failed. */
+  readonly startFailure?: string;
+  /** The other deployments that were live earlier and whose last start failed. */
+  readonly failedSwitches?: readonly string[];
   /** The time at which the live deployment started receiving traffic. */
   readonly liveSince?: number;
   /** The web instances of the live deployment. */
@@ -59,6 +68,10 @@ export interface EnvironmentView {
   readonly awaited?: string;
   /** Rollbacks, promotions and restarts in flight, oldest first. */
   readonly requests?: readonly RequestView[];
+  /** True if a stop has been accepted but has not taken effect yet. */
+  readonly isStopping?: true;
+  /** The new deployments in flight, oldest first. */
+  readonly inFlight?: readonly Pick<DeploymentView, "id" | "number">[];
   /** Set after a rollback. Deployments up to this number do not go live automatically. */
   readonly held?: {
     readonly upTo: number;
@@ -159,7 +172,11 @@ export interface StepView {
 }
 
 /** A switch of an environment's traffic. */
-export type ActivationView = Selectable<ActivationTable>;
+export type ActivationView = Selectable<ActivationTable> & {
+  /** The numbers of the two deployments, unless they have been deleted. */
+  readonly fromNumber?: number;
+  readonly toNumber?: number;
+};
 
 export interface DeploymentFilter {
   readonly environmentId?: string;
@@ -233,15 +250,18 @@ export class Views {
         where.or([
           where("deployment.id", "=", where.ref("environment.liveId")),
           where("deployment.number", "=", where.ref("environment.latestNumber")),
+          where("deployment.status", "in", UNDER_WAY),
+          where("deployment.status", "=", "stopped").and("deployment.failureCode", "is not", null),
         ]),
       )
+      .orderBy("deployment.number")
       .execute();
-    const requests = await pendingViews(database.read);
+    const byEnvironment = Map.groupBy(deployments, ({ environmentId }) => environmentId);
+    const requests = await requestsInFlight(database.read);
     return rows.map((row) => {
-      const live = deployments.find(({ id }) => id === row.liveId);
-      const latest = deployments.find(
-        ({ environmentId, number }) => environmentId === row.id && number === row.latestNumber,
-      );
+      const relevant = byEnvironment.get(row.id) ?? [];
+      const live = relevant.find(({ id }) => id === row.liveId);
+      const latest = relevant.find(({ number }) => number === row.latestNumber);
       const own = domains.filter(({ environmentId }) => environmentId === row.id).map(({ host }) => host);
       const { heldUpTo: upTo, heldBy, heldAt, heldReason } = row;
       const held = { upTo: upTo ?? 0, actor: heldBy ?? "", at: heldAt ?? 0, ...given("reason", heldReason) };
@@ -250,12 +270,14 @@ export class Views {
         id: row.id,
         name: row.name,
         hosts: [`${row.label}.${baseDomain}`, ...own],
+        revision: revisionOf(row, live?.liveAt ?? null, requests.get(row.id) ?? []),
         isStopped: row.isStopped === 1,
         instances: this.#instancesOf(live?.id),
         ...(notes.length === 0 ? {} : { notes }),
         ...given("live", row.liveId),
         ...given("awaited", row.replacingId),
-        ...given("requests", requests.get(row.id) ?? null),
+        ...given("liveNumber", live?.number ?? null),
+        ...activityOf(row, relevant, requests.get(row.id) ?? []),
         ...given("liveSince", live?.liveAt ?? null),
         ...(latest === undefined ? {} : { latest: this.#view(latest) }),
         ...(upTo === null ? {} : { held }),
@@ -412,8 +434,33 @@ export class Views {
   }
 
   /** Returns an environment's traffic switches, newest first. */
-  history(environmentId: string): Promise<readonly ActivationView[]> {
-    return historyOf(this.#core.database.read, environmentId);
+  async history(environmentId: string): Promise<readonly ActivationView[]> {
+    const { read } = this.#core.database;
+    const history = await historyOf(read, environmentId);
+    if (history.length === 0) return [];
+    const ids = history.flatMap(({ fromId, toId }) => (fromId === null ? [toId] : [fromId, toId]));
+    const rows = await read
+      .selectFrom("deployment")
+      .select(["id", "number"])
+      .where("id", "in", ids)
+      .execute();
+    const numberOf = (id: string | null): number | null => rows.find((row) => row.id === id)?.number ?? null;
+    return history.map((each) => ({
+      ...each,
+      ...given("fromNumber", numberOf(each.fromId)),
+      ...given("toNumber", numberOf(each.toId)),
+    }));
+  }
+
+  /** Returns the first versions of `rollbackTargetsOf`. */
+  async rollbackTargets(environmentId: string): Promise<readonly DeploymentView[]> {
+    const ids = (await rollbackTargetsOf(this.#core.database.read, environmentId)).slice(0, LIMIT);
+    if (ids.length === 0) return [];
+    const rows = await this.#deployments().where("deployment.id", "in", ids).execute();
+    return rows
+      .toSorted((one, other) => ids.indexOf(one.id) - ids.indexOf(other.id))
+      .map((row) => this.#view(row))
+      .filter((view) => view.canRollBackTo);
   }
 
   #deployments() {
@@ -477,6 +524,32 @@ type DeploymentRow = Selectable<DeploymentTable> & {
   readonly earlierId: string | null;
   readonly deletionId: string | null;
 };
+
+/** Returns an environment's work in flight and its failed starts. */
+function activityOf(
+  { liveId, isStopped }: Selectable<EnvironmentTable>,
+  deployments: readonly DeploymentRow[],
+  requests: readonly RequestRow[],
+): Pick<EnvironmentView, "requests" | "isStopping" | "inFlight" | "startFailure" | "failedSwitches"> {
+  const switches = switchViews(requests);
+  // A version that a rollback, promotion or restart is starting has the same statuses as a new deployment.
+  const inFlight = deployments
+    .filter(({ status, liveAt }) => UNDER_WAY.includes(status) && liveAt === null)
+    .filter(({ id }) => switches.every(({ deployment }) => deployment !== id))
+    .map(({ id, number }) => ({ id, number }));
+  // A version that was live earlier keeps the failure of its last start until it starts successfully.
+  const failed = deployments.filter(
+    ({ status, failureCode }) => status === "stopped" && failureCode !== null,
+  );
+  const failedSwitches = failed.map(({ id }) => id).filter((id) => id !== liveId);
+  return {
+    ...(switches.length > 0 && { requests: switches }),
+    ...(isStopped === 0 && requests.some(({ kind }) => kind === "stop") && { isStopping: true }),
+    ...(inFlight.length > 0 && { inFlight }),
+    ...(failedSwitches.length > 0 && { failedSwitches }),
+    ...given("startFailure", failed.find(({ id }) => id === liveId)?.failureMessage ?? null),
+  };
+}
 
 function failureView(row: DeploymentRow, code: FailureCode): FailureView {
   const lines = row.failureLines === null ? [] : (JSON.parse(row.failureLines) as readonly string[]);

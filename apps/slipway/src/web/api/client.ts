@@ -12,6 +12,7 @@ import type { DomainView } from "../../operations/domains.ts";
 import type { EventView } from "../../operations/events.ts";
 import type { LogEntries, LogView } from "../../operations/logs.ts";
 import type { MachineView } from "../../operations/machine.ts";
+import type { Guard } from "../../operations/revision.ts";
 import type { NewToken, TokenView } from "../../operations/tokens.ts";
 import type { TrafficOverview, TrafficView } from "../../operations/traffic.ts";
 import type { NewUpload } from "../../operations/upload-requests.ts";
@@ -197,30 +198,23 @@ export class SlipwayClient {
     return this.#ask("POST", path`/v1/deployments/${deployment}/cancel`);
   }
 
-  /**
-   * Routes traffic to a deployment. `seen` is the deployment that the user saw as live, or null for none. If a different
-   * deployment has gone live since then, nothing changes.
-   */
-  promote(
-    deployment: string,
-    body: { readonly seen?: string | null; readonly reason?: string } = {},
-  ): Promise<Activation> {
+  promote(deployment: string, body: Guard & { readonly reason?: string } = {}): Promise<Activation> {
     return this.#ask("POST", path`/v1/deployments/${deployment}/promote`, { body });
   }
 
   redeploy(
     deployment: string,
-    { key, ...body }: { readonly environment?: string; readonly key?: string } = {},
+    { key, ...body }: Guard & { readonly environment?: string; readonly key?: string } = {},
   ): Promise<DeploymentDetail> {
     return this.#ask("POST", path`/v1/deployments/${deployment}/redeploy`, { body, key });
   }
 
-  stopDeployment(deployment: string): Promise<void> {
-    return this.#ask("POST", path`/v1/deployments/${deployment}/stop`);
+  stopDeployment(deployment: string, body?: Guard): Promise<void> {
+    return this.#ask("POST", path`/v1/deployments/${deployment}/stop`, { body });
   }
 
-  wakeDeployment(deployment: string): Promise<Activation> {
-    return this.#ask("POST", path`/v1/deployments/${deployment}/wake`);
+  wakeDeployment(deployment: string, body?: Guard): Promise<Activation> {
+    return this.#ask("POST", path`/v1/deployments/${deployment}/wake`, { body });
   }
 
   /**
@@ -229,17 +223,23 @@ export class SlipwayClient {
    */
   rollBack(
     place: PlaceName,
-    body: { readonly seen?: string; readonly to?: string; readonly reason?: string } = {},
+    body: Guard & { readonly seen?: string; readonly to?: string; readonly reason?: string } = {},
   ): Promise<Activation> {
     return this.#ask("POST", `${pathOf(place)}/rollback`, { body });
   }
 
-  stop(place: PlaceName): Promise<void> {
-    return this.#ask("POST", `${pathOf(place)}/stop`);
+  /** Lists earlier versions, in the order in which repeated rollbacks would reach them. */
+  async rollbackTargets(place: PlaceName): Promise<readonly DeploymentView[]> {
+    return (await this.#ask<{ deployments: DeploymentView[] }>("GET", `${pathOf(place)}/rollback-targets`))
+      .deployments;
   }
 
-  wake(place: PlaceName): Promise<Activation> {
-    return this.#ask("POST", `${pathOf(place)}/wake`);
+  stop(place: PlaceName, body?: Guard): Promise<void> {
+    return this.#ask("POST", `${pathOf(place)}/stop`, { body });
+  }
+
+  wake(place: PlaceName, body?: Guard): Promise<Activation> {
+    return this.#ask("POST", `${pathOf(place)}/wake`, { body });
   }
 
   /**
@@ -273,8 +273,8 @@ export class SlipwayClient {
   }
 
   /** Releases the hold that a rollback placed on the environment, so that deployments created before the rollback can go live. */
-  unpin(place: PlaceName): Promise<void> {
-    return this.#ask("POST", `${pathOf(place)}/unpin`);
+  unpin(place: PlaceName, body?: Guard): Promise<void> {
+    return this.#ask("POST", `${pathOf(place)}/unpin`, { body });
   }
 
   /** Lists the environment's traffic switches, newest first. */

@@ -7,7 +7,7 @@ import type { Scope } from "../../model/scope.ts";
 import { RefusedError } from "../../operations/core.ts";
 import type { BegunDeployment, NewDeployment } from "../../operations/deployments.ts";
 import type { DeploymentDetail } from "../../operations/views.ts";
-import { count, limit, name, reason, statuses } from "./fields.ts";
+import { count, guard, ifRevision, limit, name, reason, statuses } from "./fields.ts";
 import { ApiError } from "./problem.ts";
 import type { Product } from "./product.ts";
 import { requireHostAccess, requireUnlimited } from "./route-scope.ts";
@@ -46,15 +46,7 @@ const newDeployment = z.union([
 const NOT_YOUR_FOLDERS =
   "Only an administrator can deploy a directory on the Slipway server. Upload the source, or push it with Git.";
 
-const promotion = z.strictObject({
-  seen: name
-    .nullable()
-    .exactOptional()
-    .describe(
-      "The deployment that you expect to be live, or null for none. If a different one is live, the request has no effect.",
-    ),
-  reason: reason.exactOptional(),
-});
+const intent = z.strictObject({ ifRevision, reason: reason.exactOptional() });
 
 /** Routes for deployments. */
 export function deploymentRoutes(product: Product): readonly Route[] {
@@ -175,6 +167,7 @@ function beginRoutes(product: Product): readonly Route[] {
       scope: "deployment",
       body: z.strictObject({
         environment: name.exactOptional().describe("Default: the environment of the original deployment."),
+        ifRevision,
       }),
       status: 202,
       handle: async (request) => {
@@ -204,7 +197,7 @@ function actionRoutes({ deployments, environments }: Product): readonly Route[] 
       summary: "Routes the environment's traffic to a deployment. A stopped deployment is started first.",
       role: "deploy",
       scope: "deployment",
-      body: promotion,
+      body: intent,
       handle: ({ params, body, actor }) => environments.promote(params.deployment, { ...body, actor }),
     }),
     route({
@@ -213,7 +206,8 @@ function actionRoutes({ deployments, environments }: Product): readonly Route[] 
       summary: "Stops a deployment. You can start it again later.",
       role: "deploy",
       scope: "deployment",
-      handle: ({ params, actor }) => environments.stopDeployment(params.deployment, actor),
+      body: guard,
+      handle: ({ params, body, actor }) => environments.stopDeployment(params.deployment, actor, body),
     }),
     route({
       method: "POST",
@@ -221,7 +215,8 @@ function actionRoutes({ deployments, environments }: Product): readonly Route[] 
       summary: "Starts a live deployment that is stopped.",
       role: "deploy",
       scope: "deployment",
-      handle: ({ params, actor }) => environments.wakeDeployment(params.deployment, { actor }),
+      body: guard,
+      handle: ({ params, body, actor }) => environments.wakeDeployment(params.deployment, { ...body, actor }),
     }),
   ];
 }

@@ -12,6 +12,15 @@ const LIMIT_MAX = 500;
 export const name = z.string().min(1).max(NAME_CHARACTERS_MAX);
 export const reason = z.string().max(REASON_CHARACTERS_MAX);
 
+export const ifRevision = name
+  .exactOptional()
+  .describe(
+    "The environment's `revision` from `GET /v1/projects`. If it has changed, the request is rejected with 409.",
+  );
+
+/** The body of an action that has no other fields. It is not strict, because earlier releases ignored these bodies. */
+export const guard = z.object({ ifRevision });
+
 /** A non-negative integer in a query parameter. The value is coerced, because query parameters arrive as strings. */
 export const count = z.coerce.number().int().min(0);
 export const limit = z.coerce.number().int().min(1).max(LIMIT_MAX);

@@ -62,6 +62,7 @@ const REFUSALS: Readonly<Record<RefusedError["code"], number>> = {
   not_found: 404,
   invalid: 400,
   conflict: 409,
+  environment_changed: 409,
   name_taken: 409,
   project_denied: 403,
 };

@@ -2,7 +2,7 @@ import { z } from "zod";
 
 import type { Scope } from "../../model/scope.ts";
 import type { PlaceName } from "./client.ts";
-import { duration, name, reason } from "./fields.ts";
+import { duration, guard, ifRevision, name, reason } from "./fields.ts";
 import type { Product } from "./product.ts";
 import { route, type Route } from "./route.ts";
 
@@ -13,6 +13,7 @@ const rollBackBody = z.strictObject({
     .describe(
       "The deployment that you expect to be live. If a different one is live, the request has no effect.",
     ),
+  ifRevision,
   to: name.exactOptional().describe("Default: the previously live deployment."),
   reason: reason.exactOptional(),
 });
@@ -74,12 +75,24 @@ function environmentRoutes({ views, environments }: Product): readonly Route[] {
       },
     }),
     route({
+      method: "GET",
+      path: "/v1/projects/{project}/environments/{environment}/rollback-targets",
+      summary: "Lists up to 50 earlier versions, in the order in which repeated rollbacks would reach them.",
+      role: "read",
+      scope: "project",
+      handle: async ({ params, scope }) => ({
+        deployments: await views.rollbackTargets(await idOf(params, scope)),
+      }),
+    }),
+    route({
       method: "POST",
       path: "/v1/projects/{project}/environments/{environment}/stop",
       summary: "Stops the live deployment. Requests receive an offline page.",
       role: "deploy",
       scope: "project",
-      handle: async ({ params, actor, scope }) => environments.stop(await idOf(params, scope), actor),
+      body: guard,
+      handle: async ({ params, body, actor, scope }) =>
+        environments.stop(await idOf(params, scope), actor, body),
     }),
     route({
       method: "POST",
@@ -87,7 +100,9 @@ function environmentRoutes({ views, environments }: Product): readonly Route[] {
       summary: "Starts the live deployment if it is stopped.",
       role: "deploy",
       scope: "project",
-      handle: async ({ params, actor, scope }) => environments.wake(await idOf(params, scope), { actor }),
+      body: guard,
+      handle: async ({ params, body, actor, scope }) =>
+        environments.wake(await idOf(params, scope), { ...body, actor }),
     }),
     route({
       method: "POST",
@@ -96,7 +111,9 @@ function environmentRoutes({ views, environments }: Product): readonly Route[] {
         "Releases the hold that a rollback sets, so that deployments created before the rollback can go live.",
       role: "deploy",
       scope: "project",
-      handle: async ({ params, actor, scope }) => environments.unpin(await idOf(params, scope), actor),
+      body: guard,
+      handle: async ({ params, body, actor, scope }) =>
+        environments.unpin(await idOf(params, scope), actor, body),
     }),
     route({
       method: "GET",

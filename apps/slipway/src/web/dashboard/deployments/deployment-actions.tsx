@@ -1,15 +1,14 @@
 /** The actions currently available for a deployment. The tooltip of each button describes its effect. */
-import { Question } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import type { DeploymentAction } from "../../../model/gate.ts";
-import type { DeploymentDetail, DeploymentView } from "../../../operations/views.ts";
-import { endingOf, isRunning, performRedeployment, performSwitch } from "../environments/actions.ts";
-import { useEarlierVersions } from "../environments/earlier-versions.ts";
+import type { DeploymentDetail, DeploymentView, EnvironmentView } from "../../../operations/views.ts";
+import { endingOf, performSwitch, redeployment, restart } from "../environments/actions.ts";
 import { EnvironmentProgress } from "../environments/environment-actions.tsx";
+import { useGuard, type GuardedAction } from "../environments/guard.tsx";
 import { SwitchQuestion } from "../environments/switch-question.tsx";
-import { useDeed, useEnvironmentDeed } from "../frame/session.ts";
+import { useDeed, useEnvironment, useEnvironmentDeed } from "../frame/session.ts";
 import { Doing, isBusy } from "../parts/doing.tsx";
 
 type Offer = {
@@ -29,7 +28,7 @@ const OFFERS: Readonly<Record<DeploymentAction, Offer>> = {
     name: "Promote…",
     does: ({ isLive, environment }) =>
       isLive
-        ? "Keeps this deployment live, and lets newer deployments go live automatically again."
+        ? "Keeps this deployment live, and lifts the hold that the rollback set."
         : `Routes ${environment} traffic to this deployment.`,
     words: "Promoting the deployment",
   },
@@ -58,33 +57,64 @@ const OFFERS: Readonly<Record<DeploymentAction, Offer>> = {
   },
 };
 
-export function DeploymentActions({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element {
-  const { id, project, environment, actions, isLive } = deployment;
+export function DeploymentActions({
+  deployment,
+}: {
+  readonly deployment: DeploymentDetail;
+}): JSX.Element | null {
+  const environment = useEnvironment(deployment.project, deployment.environment);
+  if (environment === undefined) return null;
+  // The two responses can differ in age. Describe each action by the response whose revision guards it.
+  return (
+    <Actions
+      deployment={{ ...deployment, isLive: environment.live === deployment.id }}
+      environment={environment}
+    />
+  );
+}
+
+type ActionsProps = { readonly deployment: DeploymentDetail; readonly environment: EnvironmentView };
+
+function Actions({ deployment, environment }: ActionsProps): JSX.Element {
+  const { id, project, actions, isLive } = deployment;
+  const place = { project, environment: environment.name };
   const own = useDeed(`deployment ${id}`);
-  const place = useEnvironmentDeed(project, environment);
+  const shared = useEnvironmentDeed(project, environment.name);
   // The cancellation is tracked separately, so that the user can cancel a request that is still pending on this page.
   const cancellation = useDeed(`cancel ${id}`);
-  const [asked, setAsked] = useState<"promote" | "rollback" | "stop">();
-  // Keep the data of the rollback dialog current, because the dialog retains the versions that it shows first.
-  useEarlierVersions(project, environment);
-  const isOff = isBusy(own.deed) || isBusy(place.deed);
-  const self = { project, environment, target: id };
+  const guarded = useGuard(environment);
+  const [asked, setAsked] = useState<"promote" | "rollback">();
+  const isOff = isBusy(own.deed) || isBusy(shared.deed);
 
   const begin = (action: DeploymentAction): void => {
     const { words } = OFFERS[action];
     if (action === "cancel") cancellation.perform(words, (api) => api.cancel(id), endingOf(id));
-    else if (action === "wake")
-      performSwitch(place.perform, words, {
-        ...self,
-        send: (api) => api.wakeDeployment(id),
-        isDone: isRunning,
+    else if (action === "wake") guarded.begin(restart(shared.perform, words, place, id));
+    else if (action === "redeploy") guarded.begin(redeployment(shared.perform, place, deployment));
+    else if (action === "stop")
+      guarded.begin({
+        ...confirmation("stop", deployment),
+        impact: isLive ? { deployments: "held", supersedes: "requests" } : {},
+        run: (guard) => own.perform(words, (api) => api.stopDeployment(id, guard), endingOf(id)),
       });
-    else if (action === "redeploy") performRedeployment(own.perform, { project, environment }, id);
+    else if (action === "promote" && isLive)
+      guarded.begin({
+        ...confirmation("promote", deployment),
+        impact: {
+          deployments: environment.held === undefined ? "held" : "released",
+          supersedes: "requests",
+          target: id,
+        },
+        run: (guard) =>
+          performSwitch(shared.perform, words, {
+            ...place,
+            target: id,
+            send: (api) => api.promote(id, guard),
+            isDone: ({ held }) => held === undefined,
+          }),
+      });
     else setAsked(action);
   };
-  // Stopping, and promoting the live version, do not switch the traffic to another version.
-  const confirmed = asked === "stop" || (asked === "promote" && isLive) ? asked : undefined;
-  const verb = confirmed === "stop" ? "Stop" : "Promote";
   return (
     <>
       {actions.map((action) => (
@@ -97,27 +127,10 @@ export function DeploymentActions({ deployment }: { readonly deployment: Deploym
           {OFFERS[action].name}
         </button>
       ))}
-      {confirmed !== undefined && (
-        <Question
-          title={`${verb} #${deployment.number}?`}
-          yes={verb}
-          no="Cancel"
-          onYes={() =>
-            confirmed === "stop"
-              ? own.perform(OFFERS.stop.words, (api) => api.stopDeployment(id), endingOf(id))
-              : performSwitch(place.perform, OFFERS.promote.words, {
-                  ...self,
-                  send: (api) => api.promote(id, { seen: id }),
-                  isDone: ({ held }) => held === undefined,
-                })
-          }
-          onEnd={() => setAsked(undefined)}
-        >
-          <p>{OFFERS[confirmed].does(deployment)}</p>
-        </Question>
-      )}
-      {asked !== undefined && confirmed === undefined && (
+      {guarded.dialog}
+      {asked !== undefined && (
         <SwitchQuestion
+          kind={asked}
           project={project}
           environment={environment}
           {...(asked === "promote" ? { to: deployment } : {})}
@@ -126,6 +139,19 @@ export function DeploymentActions({ deployment }: { readonly deployment: Deploym
       )}
     </>
   );
+}
+
+function confirmation(
+  action: "stop" | "promote",
+  deployment: DeploymentView,
+): Omit<GuardedAction, "impact" | "run"> {
+  const yes = action === "stop" ? "Stop" : "Promote";
+  return {
+    title: `${yes} #${deployment.number}?`,
+    yes,
+    description: OFFERS[action].does(deployment),
+    alwaysAsks: true,
+  };
 }
 
 /** Shows the progress or the outcome of the last actions on a deployment. */

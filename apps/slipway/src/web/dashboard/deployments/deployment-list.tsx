@@ -5,7 +5,7 @@ import type { JSX } from "preact";
 import type { DeploymentView } from "../../../operations/views.ts";
 import { RolledBack } from "../environments/rolled-back.tsx";
 import { DeploymentName } from "../parts/deployment-name.tsx";
-import { HELD_REASON, isHeld, stateOf } from "../parts/deployment-state.ts";
+import { HELD_REASON, isHeld, isUnderWay, stateOf } from "../parts/deployment-state.ts";
 import { SourceText } from "../parts/source-text.tsx";
 import { At, Took } from "../parts/times.tsx";
 
@@ -39,7 +39,7 @@ export function DeploymentList({
               {!isOfMany && <RolledBack deployment={deployment} class="retry" />}
             </span>
             <span class="took" title="Duration">
-              <Took from={createdAt} to={endedAt} />
+              {(endedAt !== undefined || isUnderWay(deployment)) && <Took from={createdAt} to={endedAt} />}
             </span>
             <span class="who">
               <At time={createdAt} /> by <Name>{actor}</Name>

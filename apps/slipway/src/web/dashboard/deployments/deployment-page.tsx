@@ -129,7 +129,9 @@ function factsOf(deployment: DeploymentView): readonly Fact[] {
         <At time={createdAt} /> by <Name>{actor}</Name>
       </>,
     ],
-    [endedAt === undefined ? "Elapsed" : "Duration", <Took from={createdAt} to={endedAt} />],
+    // Earlier releases stored no end time for a held deployment.
+    ["Duration", endedAt === undefined ? undefined : <Took from={createdAt} to={endedAt} />],
+    ["Elapsed", endedAt === undefined && isUnderWay(deployment) ? <Took from={createdAt} /> : undefined],
     ["Deployment URL", status === "ready" ? <HostLink host={host} /> : undefined],
   ];
 }

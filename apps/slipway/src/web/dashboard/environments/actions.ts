@@ -6,6 +6,7 @@ import type { DeploymentView, EnvironmentView } from "../../../operations/views.
 import type { PlaceName, SlipwayClient } from "../../api/client.ts";
 import { OvertakenError } from "../frame/deeds.ts";
 import type { ActionOptions, Perform } from "../frame/session.ts";
+import type { GuardedAction } from "./guard.tsx";
 
 type Place = Required<PlaceName>;
 
@@ -47,12 +48,6 @@ export function isRunning({ isStopped, instances }: EnvironmentView): boolean {
   return !isStopped && instances.all > 0;
 }
 
-export function performStop(perform: Perform, place: Place): void {
-  perform("Stopping the environment", (api) => api.stop(place), {
-    check: async (api) => (await readEnvironment(api, place))?.isStopped === true,
-  });
-}
-
 type Creation = {
   readonly place?: Place;
   readonly send: (api: SlipwayClient) => Promise<DeploymentView>;
@@ -76,13 +71,41 @@ export function performDeployment(perform: Perform, words: string, { place, send
   });
 }
 
-export function performRedeployment(perform: Perform, place: Place, id: string): void {
-  performDeployment(perform, "Redeploying", {
-    place,
-    send: (api) => api.redeploy(id),
-    isOwn: ({ trigger, source }) =>
-      trigger === "redeploy" && (source.kind !== "deployment" || source.deployment === id),
-  });
+export function redeployment(
+  perform: Perform,
+  place: Place,
+  { id, number }: Pick<DeploymentView, "id" | "number">,
+): GuardedAction {
+  return {
+    title: `Redeploy #${number}?`,
+    yes: "Redeploy",
+    description: `Rebuilds the source of #${number} with the current variables, and makes the result live.`,
+    impact: { deployments: "superseded", supersedes: "requests" },
+    run: (guard) =>
+      performDeployment(perform, "Redeploying", {
+        place,
+        send: (api) => api.redeploy(id, guard),
+        isOwn: ({ trigger, source }) =>
+          trigger === "redeploy" && (source.kind !== "deployment" || source.deployment === id),
+      }),
+  };
+}
+
+export function restart(perform: Perform, words: string, place: Place, live: string): GuardedAction {
+  return {
+    title: "Start the live version?",
+    yes: "Start",
+    description: "Starts the live version from its existing build.",
+    // Other switches and deployments resume after a restart.
+    impact: { supersedes: "stop" },
+    run: (guard) =>
+      performSwitch(perform, words, {
+        ...place,
+        target: live,
+        send: (api) => api.wakeDeployment(live, guard),
+        isDone: isRunning,
+      }),
+  };
 }
 
 /** Returns the options for an action that stops or cancels a deployment. */

@@ -1,45 +1,48 @@
 /** The actions available for an environment. */
-import { Question } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { PRODUCTION } from "../../../model/production.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
-import { useAnswer, useDeployments, useEnvironmentDeed } from "../frame/session.ts";
+import { useEnvironment, useEnvironmentDeed, useRollbackTargets } from "../frame/session.ts";
 import { Doing, isBusy } from "../parts/doing.tsx";
-import { isRunning, performRedeployment, performStop, performSwitch } from "./actions.ts";
-import { useEarlierVersions } from "./earlier-versions.ts";
+import { isRunning, readEnvironment, redeployment, restart } from "./actions.ts";
+import { useGuard } from "./guard.tsx";
 import { SwitchQuestion } from "./switch-question.tsx";
 
 type EnvironmentActionsProps = { readonly project: string; readonly environment: EnvironmentView };
 
 export function EnvironmentActions({ project, environment }: EnvironmentActionsProps): JSX.Element | null {
-  const { name, live, awaited, latest } = environment;
+  const { name, live, liveNumber = 0, awaited, latest } = environment;
   const { deed, perform } = useEnvironmentDeed(project, name);
-  const earlier = useEarlierVersions(project, name);
-  const [asked, setAsked] = useState<"rollback" | "stop">();
+  const { value: targets = [] } = useRollbackTargets(project, name);
+  const { begin, dialog } = useGuard(environment);
+  const [isRollingBack, setRollingBack] = useState(false);
   const isOff = isBusy(deed);
   const place = { project, environment: name };
   const runs = live !== undefined && isRunning(environment);
-  const { value: deployments } = useDeployments(project, name);
   // Like `slipway redeploy`, use the newest deployment only if none is live. The newest may have been rolled back.
-  const source = live ?? (latest?.status === "awaiting_upload" ? undefined : latest?.id);
-  const number = deployments?.find(({ id }) => id === source)?.number;
-  const end = (): void => setAsked(undefined);
+  const newest = latest?.status === "awaiting_upload" ? undefined : latest;
+  const source = live === undefined ? newest : { id: live, number: liveNumber };
+  const stop = (): void =>
+    begin({
+      title: `Stop ${project}${name === PRODUCTION ? "" : ` ${name}`}?`,
+      yes: "Stop",
+      description: `Stops #${liveNumber}. In-flight requests get time to finish. New requests receive an offline page until you start the environment again.`,
+      impact: { deployments: "held", supersedes: "requests" },
+      alwaysAsks: true,
+      run: (guard) =>
+        perform("Stopping the environment", (api) => api.stop(place, guard), {
+          check: async (api) => (await readEnvironment(api, place))?.isStopped === true,
+        }),
+    });
   return (
     <>
       {live !== undefined && !runs && awaited === undefined && (
         <button
           class="main"
           disabled={isOff}
-          onClick={() =>
-            performSwitch(perform, "Starting the environment", {
-              ...place,
-              target: live,
-              send: (api) => api.wake(place),
-              isDone: isRunning,
-            })
-          }
+          onClick={() => begin(restart(perform, "Starting the environment", place, live))}
         >
           Start
         </button>
@@ -48,36 +51,30 @@ export function EnvironmentActions({ project, environment }: EnvironmentActionsP
         <button
           disabled={isOff}
           title={`Rebuilds the source of the ${live === undefined ? "newest deployment" : "live version"} with the current variables.`}
-          onClick={() => performRedeployment(perform, place, source)}
+          onClick={() => begin(redeployment(perform, place, source))}
         >
-          {number === undefined ? "Redeploy" : `Redeploy #${number}`}
+          {`Redeploy #${source.number}`}
         </button>
       )}
-      {earlier.length > 0 && (
-        <button disabled={isOff} onClick={() => setAsked("rollback")}>
+      {targets.length > 0 && (
+        <button disabled={isOff} onClick={() => setRollingBack(true)}>
           Roll back…
         </button>
       )}
       {runs && (
-        <button disabled={isOff} onClick={() => setAsked("stop")}>
+        <button disabled={isOff} onClick={stop}>
           Stop…
         </button>
       )}
-      {asked === "rollback" && <SwitchQuestion project={project} environment={name} onEnd={end} />}
-      {asked === "stop" && (
-        <Question
-          title={`Stop ${project}${name === PRODUCTION ? "" : ` ${name}`}?`}
-          yes="Stop"
-          no="Cancel"
-          onYes={() => performStop(perform, place)}
-          onEnd={end}
-        >
-          <p>
-            In-flight requests get time to finish. New requests receive an offline page until you start the
-            environment again.
-          </p>
-        </Question>
+      {isRollingBack && (
+        <SwitchQuestion
+          kind="rollback"
+          project={project}
+          environment={environment}
+          onEnd={() => setRollingBack(false)}
+        />
       )}
+      {dialog}
     </>
   );
 }
@@ -95,16 +92,10 @@ export function EnvironmentProgress(place: PlaceProps): JSX.Element {
 
 /** Names the version that is live now, which can differ from the one that was live when the action ended. */
 function LiveNow({ project, environment }: PlaceProps): JSX.Element | null {
-  const { value: projects } = useAnswer("projects", (api) => api.projects());
-  const { value: deployments } = useDeployments(project, environment);
-  const place = projects
-    ?.find(({ name }) => name === project)
-    ?.environments.find(({ name }) => name === environment);
-  if (place === undefined || deployments === undefined) return null;
-  if (place.live === undefined) return <> No version is live.</>;
-  const number = deployments.find(({ id }) => id === place.live)?.number;
-  const version = number === undefined ? place.live : `#${number}`;
+  const place = useEnvironment(project, environment);
+  if (place === undefined) return null;
+  if (place.liveNumber === undefined) return <> No version is live.</>;
   return (
-    <>{` The live version is ${version}${place.isStopped ? ", and the environment is stopped" : ""}.`}</>
+    <>{` The live version is #${place.liveNumber}${place.isStopped ? ", and the environment is stopped" : ""}.`}</>
   );
 }

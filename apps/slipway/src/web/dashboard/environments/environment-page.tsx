@@ -91,11 +91,13 @@ export function EnvironmentPage({ project, environment, tab, query }: Environmen
       )}
       <DeletionNotice project={found} />
       <Requests environment={place} />
-      <FailedSwitches project={project} environment={place} />
+      <FailedSwitches environment={place} />
       <Held project={project} environment={place} />
       <Tabs label="Views" tabs={tabsOf(found, environment, tab)} />
       {tab === "" && <Overview project={project} environment={place} query={query} />}
-      {tab === "deployments" && <RecentDeployments project={project} environment={environment} />}
+      {tab === "deployments" && (
+        <RecentDeployments project={project} environment={place} before={query["before"]} />
+      )}
       {tab === "logs" &&
         (place.live === undefined ? (
           <NothingLive environment={place} />
@@ -176,7 +178,7 @@ function Overview({
           title="Recent deployments"
           actions={<a href={linkTo(["projects", project, name, "deployments"])}>View all deployments</a>}
         >
-          <RecentDeployments project={project} environment={name} limit={RECENT_DEPLOYMENTS} />
+          <RecentDeployments project={project} environment={environment} limit={RECENT_DEPLOYMENTS} />
         </Section>
       )}
     </>
@@ -185,7 +187,7 @@ function Overview({
 
 /** Explains why the environment is not serving, with a link to the details. */
 function Trouble({ project, environment }: PlaceProps): JSX.Element | null {
-  const { name, live, instances, isStopped, awaited } = environment;
+  const { name, live, instances, isStopped, awaited, startFailure } = environment;
   if (awaited !== undefined) {
     return (
       <p class="notice retry">
@@ -194,11 +196,11 @@ function Trouble({ project, environment }: PlaceProps): JSX.Element | null {
       </p>
     );
   }
-  if (live === undefined || isStopped || instances.trouble === undefined) return null;
+  const reason = instances.trouble === undefined ? startFailure : `${instances.trouble.reason}.`;
+  if (live === undefined || isStopped || reason === undefined) return null;
   return (
     <p class="notice stop">
-      Reason: <Name>{instances.trouble.reason}</Name>.{" "}
-      <a href={linkTo(["projects", project, name, "logs"])}>View logs</a>
+      Reason: <Name>{reason}</Name> <a href={linkTo(["projects", project, name, "logs"])}>View logs</a>
     </p>
   );
 }

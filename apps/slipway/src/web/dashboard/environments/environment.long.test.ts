@@ -194,7 +194,7 @@ describe("a project's page", IN_BROWSER, () => {
     const dialog = page.getByRole("dialog", { name: "Roll back to #1?" });
     await dialog.waitFor();
     await harness.world.deploy();
-    await dialog.getByText("The live version has changed").waitFor();
+    await dialog.getByText("The environment has changed").waitFor();
     assert.ok(await dialog.getByRole("button", { name: "Roll back" }).isDisabled());
     await page.context().close();
   });
@@ -207,7 +207,7 @@ describe("a project's page", IN_BROWSER, () => {
     });
     await press(page, "Roll back…");
     await press(page.getByRole("dialog", { name: /^Roll back to #/ }), "Roll back");
-    await page.getByText("Another change took effect first.").waitFor();
+    await page.getByText("was rejected, because the environment changed").waitFor();
     await page.context().close();
   });
 

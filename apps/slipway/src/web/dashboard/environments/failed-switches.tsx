@@ -3,20 +3,13 @@ import { linkTo, Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { EnvironmentView } from "../../../operations/views.ts";
-import { useDeployment, useDeployments } from "../frame/session.ts";
+import { useDeployment } from "../frame/session.ts";
 import { At } from "../parts/times.tsx";
 
-type FailedSwitchesProps = { readonly project: string; readonly environment: EnvironmentView };
-
-export function FailedSwitches({ project, environment }: FailedSwitchesProps): JSX.Element {
-  const { value: deployments = [] } = useDeployments(project, environment.name);
-  // A version that was live earlier keeps the failure of its last start until it starts successfully.
-  const failed = deployments.filter(
-    ({ status, isLive, failure }) => status === "stopped" && !isLive && failure !== undefined,
-  );
+export function FailedSwitches({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
   return (
     <>
-      {failed.map(({ id }) => (
+      {environment.failedSwitches?.map((id) => (
         <FailedSwitch key={id} id={id} since={environment.liveSince ?? 0} />
       ))}
     </>

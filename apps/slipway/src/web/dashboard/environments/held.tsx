@@ -8,14 +8,45 @@ import { useEnvironmentDeed } from "../frame/session.ts";
 import { isBusy } from "../parts/doing.tsx";
 import { At } from "../parts/times.tsx";
 import { readEnvironment } from "./actions.ts";
+import { useGuard } from "./guard.tsx";
+
+const STILL_HELD = "A deployment that is already Held goes live only if you promote it.";
 
 type HeldProps = { readonly project: string; readonly environment: EnvironmentView };
 
-export function Held({ project, environment: { name, held } }: HeldProps): JSX.Element | null {
+export function Held({ project, environment }: HeldProps): JSX.Element {
+  const { name, held } = environment;
+  const { begin, dialog } = useGuard(environment);
   const { deed, perform } = useEnvironmentDeed(project, name);
-  if (held === undefined) return null;
   const place = { project, environment: name };
-  const { upTo, actor, at, reason } = held;
+  const lift = (): void =>
+    begin({
+      title: "Lift the hold?",
+      yes: "Lift hold",
+      description: STILL_HELD,
+      impact: { deployments: "released" },
+      run: (guard) =>
+        perform("Lifting the hold", (api) => api.unpin(place, guard), {
+          check: async (api) => (await readEnvironment(api, place))?.held === undefined,
+          reportsSuccess: true,
+          note: STILL_HELD,
+        }),
+    });
+  return (
+    <>
+      {held !== undefined && <Notice held={held} isOff={isBusy(deed)} onLift={lift} />}
+      {dialog}
+    </>
+  );
+}
+
+type NoticeProps = {
+  readonly held: NonNullable<EnvironmentView["held"]>;
+  readonly isOff: boolean;
+  readonly onLift: () => void;
+};
+
+function Notice({ held: { upTo, actor, at, reason }, isOff, onLift }: NoticeProps): JSX.Element {
   return (
     <section class="notice retry with-action" aria-label="Rolled back">
       <p>
@@ -29,14 +60,7 @@ export function Held({ project, environment: { name, held } }: HeldProps): JSX.E
         affected.
       </p>
       <ForRole needs="deploy">
-        <button
-          disabled={isBusy(deed)}
-          onClick={() =>
-            perform("Lifting the hold", (api) => api.unpin(place), {
-              check: async (api) => (await readEnvironment(api, place))?.held === undefined,
-            })
-          }
-        >
+        <button disabled={isOff} onClick={onLift}>
           Lift hold
         </button>
       </ForRole>

@@ -3,7 +3,7 @@ import { EmptyState, errorText, linkTo, Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { ActivationKind } from "../../../model/activation.ts";
-import { useDeployments, useHistory } from "../frame/session.ts";
+import { useHistory } from "../frame/session.ts";
 import { At } from "../parts/times.tsx";
 
 const VERBS: Readonly<Record<ActivationKind, string>> = {
@@ -21,11 +21,6 @@ export function History({
   readonly environment: string;
 }): JSX.Element {
   const { value: history, error } = useHistory(project, environment);
-  const { value: deployments } = useDeployments(project, environment);
-  const nameOf = (id: string): string => {
-    const number = deployments?.find((deployment) => deployment.id === id)?.number;
-    return number === undefined ? id : `#${number}`;
-  };
   if (error !== undefined) return <p class="problem">{errorText(error)}</p>;
   if (history?.length === 0)
     return (
@@ -35,20 +30,20 @@ export function History({
     );
   return (
     <ol class="lines switches">
-      {history?.map(({ id, kind, fromId, toId, actor, reason, at }) => (
+      {history?.map(({ id, kind, fromId, fromNumber, toId, toNumber, actor, reason, at }) => (
         <li key={id}>
           <At time={at} />
           <span>
             {VERBS[kind]}{" "}
             <a href={linkTo(["deployments", toId])}>
-              <Name>{nameOf(toId)}</Name>
+              <Name>{nameOf(toId, toNumber)}</Name>
             </a>
             {/* A deployment goes live automatically, so no actor is shown. */}
             {kind === "deploy" ? " went live" : <Name>{` (by ${actor})`}</Name>}
             <span class="more">
               {fromId !== null && fromId !== toId && (
                 <>
-                  Previous: <Name>{nameOf(fromId)}</Name>.{" "}
+                  Previous: <Name>{nameOf(fromId, fromNumber)}</Name>.{" "}
                 </>
               )}
               {reason !== null && <Name>{reason}</Name>}
@@ -58,4 +53,8 @@ export function History({
       ))}
     </ol>
   );
+}
+
+function nameOf(id: string, number: number | undefined): string {
+  return number === undefined ? id : `#${number}`;
 }

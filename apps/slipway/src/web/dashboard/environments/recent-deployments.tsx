@@ -1,40 +1,75 @@
-/** The newest deployments of an environment. Each earlier version has a button that rolls back to it. */
-import { EmptyState, errorText } from "@holdfast/ui";
+/** The deployments of an environment, newest first. Each earlier version has a button that rolls back to it. */
+import { EmptyState, errorText, linkTo } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import type { DeploymentView } from "../../../operations/views.ts";
+import type { DeploymentView, EnvironmentView } from "../../../operations/views.ts";
 import { DeploymentList } from "../deployments/deployment-list.tsx";
 import { ForRole } from "../frame/role.tsx";
-import { useEnvironmentDeed, useDeployments } from "../frame/session.ts";
+import { useAnswer, useEnvironmentDeed, useRollbackTargets } from "../frame/session.ts";
 import { isBusy } from "../parts/doing.tsx";
-import { useEarlierVersions } from "./earlier-versions.ts";
 import { SwitchQuestion } from "./switch-question.tsx";
+
+const PAGE_LENGTH = 50;
 
 type RecentDeploymentsProps = {
   readonly project: string;
-  readonly environment: string;
+  readonly environment: EnvironmentView;
+  /** If set, the list shows only this many deployments and has no further pages. */
   readonly limit?: number;
+  /** The pagination cursor from the URL. */
+  readonly before?: string | undefined;
 };
 
-export function RecentDeployments({ project, environment, limit }: RecentDeploymentsProps): JSX.Element {
-  const { value: deployments, error } = useDeployments(project, environment);
-  const earlier = useEarlierVersions(project, environment);
-  const { deed } = useEnvironmentDeed(project, environment);
-  const [backTo, setBackTo] = useState<string>();
-  const actionOf = ({ id, number }: DeploymentView): JSX.Element | undefined =>
-    earlier.some((version) => version.id === id) ? (
+export function RecentDeployments({
+  project,
+  environment,
+  limit,
+  before,
+}: RecentDeploymentsProps): JSX.Element {
+  const { name, liveNumber = 0 } = environment;
+  const filter = {
+    project,
+    environment: name,
+    limit: limit ?? PAGE_LENGTH,
+    ...(before !== undefined && { before: Number(before) }),
+  };
+  const { value: deployments, error } = useAnswer(`deployments ${JSON.stringify(filter)}`, (api) =>
+    api.deployments(filter),
+  );
+  const { value: targets = [] } = useRollbackTargets(project, name);
+  const { deed } = useEnvironmentDeed(project, name);
+  const [backTo, setBackTo] = useState<DeploymentView>();
+  // The server lists a limited number of targets, but every older version that can start is a target too.
+  const isTarget = ({ id, number, canRollBackTo }: DeploymentView): boolean =>
+    canRollBackTo && (number < liveNumber || targets.some((target) => target.id === id));
+  const actionOf = (deployment: DeploymentView): JSX.Element | undefined =>
+    isTarget(deployment) ? (
       <ForRole needs="deploy">
-        <button aria-label={`Roll back to #${number}`} disabled={isBusy(deed)} onClick={() => setBackTo(id)}>
+        <button
+          aria-label={`Roll back to #${deployment.number}`}
+          disabled={isBusy(deed)}
+          onClick={() => setBackTo(deployment)}
+        >
           Roll back
         </button>
       </ForRole>
     ) : undefined;
+  const path = ["projects", project, name, "deployments"];
+  const last = deployments?.[PAGE_LENGTH - 1];
   return (
     <>
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
-      <DeploymentList deployments={deployments?.slice(0, limit) ?? []} actionOf={actionOf} />
-      {deployments?.length === 0 && (
+      <DeploymentList deployments={deployments ?? []} actionOf={actionOf} />
+      {limit === undefined && (
+        <p class="pages">
+          {before !== undefined && <a href={linkTo(path)}>Newest</a>}
+          {last !== undefined && last.number > 1 && (
+            <a href={linkTo(path, { before: String(last.createdAt) })}>Older</a>
+          )}
+        </p>
+      )}
+      {deployments?.length === 0 && before === undefined && (
         <EmptyState icon="rocket" title="No deployments yet" command="slipway deploy">
           Run this command in the application's directory.
         </EmptyState>
@@ -43,7 +78,8 @@ export function RecentDeployments({ project, environment, limit }: RecentDeploym
         <SwitchQuestion
           project={project}
           environment={environment}
-          backTo={backTo}
+          kind="rollback"
+          to={backTo}
           onEnd={() => setBackTo(undefined)}
         />
       )}

@@ -12,18 +12,33 @@ import { At } from "../parts/times.tsx";
 import { endingOf } from "./actions.ts";
 
 export function Requests({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
+  // The outcome is shown outside the notice, because the notice disappears when its request ends.
+  const { deed, perform } = useDeed(`cancel in ${environment.id}`);
+  const cancel = (id: string): void =>
+    perform("Cancelling the request", (api) => api.cancel(id), endingOf(id));
   return (
     <>
       {environment.requests?.map((request) => (
-        <Request key={`${request.deployment} ${request.acceptedAt}`} request={request} />
+        <Request
+          key={`${request.deployment} ${request.acceptedAt}`}
+          request={request}
+          isOff={isBusy(deed)}
+          onCancel={cancel}
+        />
       ))}
+      {deed !== undefined && <Doing deed={deed} />}
     </>
   );
 }
 
-function Request({ request }: { readonly request: RequestView }): JSX.Element {
+type RequestProps = {
+  readonly request: RequestView;
+  readonly isOff: boolean;
+  readonly onCancel: (deployment: string) => void;
+};
+
+function Request({ request, isOff, onCancel }: RequestProps): JSX.Element {
   const { deployment = "", actor, acceptedAt } = request;
-  const { deed, perform } = useDeed(`cancel ${deployment} ${acceptedAt}`);
   return (
     <section class="notice run with-action" aria-label="Request in flight">
       <p>
@@ -31,16 +46,10 @@ function Request({ request }: { readonly request: RequestView }): JSX.Element {
         by <Name>{actor}</Name>, <At time={acceptedAt} />.
       </p>
       <ForRole needs="deploy">
-        <button
-          disabled={isBusy(deed)}
-          onClick={() =>
-            perform("Cancelling the request", (api) => api.cancel(deployment), endingOf(deployment))
-          }
-        >
+        <button disabled={isOff} onClick={() => onCancel(deployment)}>
           Cancel request
         </button>
       </ForRole>
-      <Doing deed={deed} />
     </section>
   );
 }

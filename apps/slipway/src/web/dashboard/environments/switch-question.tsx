@@ -1,101 +1,103 @@
 /** The confirmation dialog for a traffic switch. It shows the affected host names, and the old and new versions. */
-import { Question, shownMoment } from "@holdfast/ui";
+import { errorText, shownMoment } from "@holdfast/ui";
 import type { JSX, TargetedKeyboardEvent } from "preact";
-import { useRef, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 
-import type { DeploymentView } from "../../../operations/views.ts";
-import { useAnswer, useEnvironmentDeed, useDeployments } from "../frame/session.ts";
+import type { Guard } from "../../../operations/revision.ts";
+import type { DeploymentView, EnvironmentView } from "../../../operations/views.ts";
+import { useAnswer, useEnvironmentDeed } from "../frame/session.ts";
 import { HostList } from "../parts/host-list.tsx";
 import { SourceText } from "../parts/source-text.tsx";
 import { performSwitch } from "./actions.ts";
-import { useEarlierVersions } from "./earlier-versions.ts";
+import { GuardedQuestion } from "./guard.tsx";
 import { RolledBack } from "./rolled-back.tsx";
 
 type SwitchQuestionProps = {
+  readonly kind: "rollback" | "promote";
   readonly project: string;
-  readonly environment: string;
-  /** The version to promote. If undefined, the dialog rolls back. */
+  readonly environment: EnvironmentView;
+  /** If undefined, the user chooses among the targets that the server offers for a rollback. */
   readonly to?: DeploymentView;
-  /** The ID of the earlier version to roll back to. If undefined, the user can choose one. */
-  readonly backTo?: string;
   readonly onEnd: () => void;
 };
 
-export function SwitchQuestion(props: SwitchQuestionProps): JSX.Element {
-  const { project, environment, to, backTo, onEnd } = props;
-  const { value: projects } = useAnswer("projects", (api) => api.projects());
-  const { value: deployments } = useDeployments(project, environment);
-  const { perform } = useEnvironmentDeed(project, environment);
-  const [chosen, setChosen] = useState(backTo);
-  const place = projects
-    ?.find(({ name }) => name === project)
-    ?.environments.find(({ name }) => name === environment);
-  const live = deployments?.find(({ isLive }) => isLive);
-  // The live version can be older than the listed deployments.
-  const seen = live?.id ?? place?.live;
-  const earlier = useEarlierVersions(project, environment);
-  // The dialog keeps the versions that it showed first. Otherwise, a deployment that goes live meanwhile would change the target.
-  const first = useRef<{ readonly target: string | undefined; readonly live: string | undefined }>(undefined);
-  if (deployments !== undefined && place !== undefined && (to ?? earlier[0]) !== undefined)
-    first.current ??= { target: earlier[0]?.id, live: seen };
-  const target = to ?? earlier.find(({ id }) => id === (chosen ?? first.current?.target));
-  const isOutdated = first.current !== undefined && first.current.live !== seen;
+export function SwitchQuestion(props: SwitchQuestionProps): JSX.Element | null {
+  const [seen] = useState(props.environment.revision);
+  return props.to === undefined ? (
+    <RollbackChoice {...props} seen={seen} />
+  ) : (
+    <Switch {...props} seen={seen} targets={[props.to]} />
+  );
+}
 
-  const answer = (reason: string | undefined): void => {
+type OpenedProps = SwitchQuestionProps & { readonly seen: string };
+
+function RollbackChoice(props: OpenedProps): JSX.Element | null {
+  const { project, environment, seen } = props;
+  // Load the targets once for this revision. A cached or reloaded list could have another default.
+  const { value: targets, error } = useAnswer(
+    `rollback targets at ${seen}`,
+    (api) => api.rollbackTargets({ project, environment: environment.name }),
+    () => false,
+  );
+  if (targets === undefined && error === undefined) return null;
+  return <Switch {...props} targets={targets ?? []} error={error} />;
+}
+
+type SwitchProps = OpenedProps & { readonly targets: readonly DeploymentView[]; readonly error?: unknown };
+
+function Switch({ kind, project, environment, seen, targets, error, onEnd }: SwitchProps): JSX.Element {
+  const { perform } = useEnvironmentDeed(project, environment.name);
+  const [chosen, setChosen] = useState<string>();
+  const target = targets.find(({ id }) => id === chosen) ?? targets[0];
+  const isRollback = kind === "rollback";
+  const place = { project, environment: environment.name };
+
+  const answer = (guard: Guard, reason: string | undefined): void => {
     if (target === undefined) return;
-    const why = reason === undefined ? {} : { reason };
-    const rollback = { to: target.id, ...(seen === undefined ? {} : { seen }), ...why };
-    performSwitch(perform, `${to === undefined ? "Rolling back to" : "Promoting"} #${target.number}`, {
-      project,
-      environment,
+    const body = { ...guard, ...(reason !== undefined && { reason }) };
+    performSwitch(perform, `${isRollback ? "Rolling back to" : "Promoting"} #${target.number}`, {
+      ...place,
       target: target.id,
       send: (api) =>
-        to === undefined
-          ? api.rollBack({ project, environment }, rollback)
-          : api.promote(to.id, { seen: seen ?? null, ...why }),
+        isRollback ? api.rollBack(place, { ...body, to: target.id }) : api.promote(target.id, body),
     });
   };
   return (
-    <Question
+    <GuardedQuestion
+      environment={environment}
+      seen={seen}
+      impact={{ deployments: "held", supersedes: "requests", target: target?.id }}
       title={
         target === undefined
           ? "Roll back?"
-          : `${to === undefined ? "Roll back" : "Switch traffic"} to #${target.number}?`
+          : `${isRollback ? "Roll back" : "Switch traffic"} to #${target.number}?`
       }
-      yes={to === undefined ? "Roll back" : "Promote"}
-      no="Cancel"
-      isPossible={target !== undefined && first.current !== undefined && !isOutdated}
+      yes={isRollback ? "Roll back" : "Promote"}
+      isPossible={target !== undefined}
       takesReason
       onYes={answer}
       onEnd={onEnd}
     >
-      {isOutdated && (
-        <p class="notice stop" role="alert">
-          The live version has changed since you opened this dialog. Close the dialog and check the
-          deployments.
-        </p>
-      )}
-      {to === undefined && backTo === undefined && earlier.length > 1 && (
-        <VersionChoice versions={earlier} chosen={target} onChoice={setChosen} />
-      )}
+      {error !== undefined && <p class="problem">{errorText(error)}</p>}
+      {targets.length > 1 && <VersionChoice versions={targets} chosen={target} onChoice={setChosen} />}
       {target !== undefined && (
         <p>
           <span class="soft">Source:</span> <SourceText source={target.source} />
           <RolledBack deployment={target} class="retry" />
         </p>
       )}
-      <Effects hosts={place?.hosts ?? []} live={live} target={target} />
-    </Question>
+      <Effects environment={environment} target={target} />
+    </GuardedQuestion>
   );
 }
 
 type EffectsProps = {
-  readonly hosts: readonly string[];
-  readonly live: DeploymentView | undefined;
+  readonly environment: EnvironmentView;
   readonly target: DeploymentView | undefined;
 };
 
-function Effects({ hosts, live, target }: EffectsProps): JSX.Element {
+function Effects({ environment: { hosts, liveNumber }, target }: EffectsProps): JSX.Element {
   return (
     <>
       <p>
@@ -103,11 +105,10 @@ function Effects({ hosts, live, target }: EffectsProps): JSX.Element {
       </p>
       <HostList hosts={hosts} />
       <p class="more">
-        {live !== undefined &&
-          `They currently route to #${live.number}, which keeps running until its in-flight requests finish. `}
+        {liveNumber !== undefined &&
+          `They currently route to #${liveNumber}, which keeps running until its in-flight requests finish. `}
         {target?.status === "stopped" &&
           `#${target.number} is stopped and will be started first. Until it is healthy, traffic stays on the current version. If the application has persistent files, requests are held instead. `}
-        In-flight deployments will not go live automatically.
       </p>
     </>
   );

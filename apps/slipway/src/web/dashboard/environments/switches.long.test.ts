@@ -21,6 +21,10 @@ describe("switching versions in the dashboard", IN_BROWSER, () => {
 
   const region = () => harness.world.machine.regions[0];
   const deploy = () => harness.world.deploy({ name: project, origin: `/${project}` });
+  /** Begins a deployment that stays in flight until `finishUpload`. */
+  const upload = () => harness.world.begin({ name: project, origin: `/${project}`, tree: undefined });
+  const finishUpload = (id: string) =>
+    harness.world.deployments.sourceArrived(id, { digest: "sha256:source", files: 1, bytes: 1 });
   const live = async () => (await api.deployments({ project })).find(({ isLive }) => isLive)?.id;
   const says = (page: Page, text: string | RegExp) =>
     page.getByRole("status").filter({ hasText: text }).waitFor();
@@ -114,11 +118,91 @@ describe("switching versions in the dashboard", IN_BROWSER, () => {
     await promote(page);
     await answered;
     assert.equal(await live(), versions[3]);
-    await says(page, "Promoting #1: Another change took effect first. The live version is #4.");
-    assert.deepEqual(await api.promote(versions[0], { seen: null }), {
-      outcome: "unchanged",
-      to: versions[3],
+    await says(page, /Promoting #1 was rejected, because .* The live version is #4\./);
+  });
+
+  test("a delayed Redeploy does not restore a version that was rolled back", async () => {
+    const page = await harness.open(`/projects/${project}`);
+    await page.route("**/redeploy", async (route) => {
+      await api.rollBack({ project });
+      await route.continue();
     });
+    await press(page, "Redeploy #3");
+    await says(page, /Redeploying was rejected, because .* The live version is #2\./);
+    assert.equal((await api.deployments({ project })).length, 3);
+  });
+
+  test("Redeploy asks before it supersedes a rollback or a deployment in flight", async () => {
+    await upload();
+    await slowRollback();
+    const page = await harness.open(`/projects/${project}`);
+    await press(page, "Redeploy #3");
+    const dialog = page.getByRole("dialog", { name: "Redeploy #3?" });
+    await dialog.getByText(/^The rollback .* is in flight\. This action supersedes it/).waitFor();
+    await dialog.getByText("Deployment #4 is in flight. The redeployment supersedes it").waitFor();
+    assert.equal((await api.deployments({ project })).length, 4);
+    await press(dialog, "Redeploy");
+    await summary(page, "This deployment is live.");
+  });
+
+  test("Stop names the deployments that it holds, and cannot be confirmed after one goes live", async () => {
+    const id = await upload();
+    const page = await harness.open(`/projects/${project}`);
+    await press(page, "Stop…");
+    const dialog = page.getByRole("dialog");
+    await dialog.getByText("Deployment #4 is in flight. It will be held").waitFor();
+    await finishUpload(id);
+    await dialog.getByText("The environment has changed").waitFor();
+    assert.ok(await dialog.getByRole("button", { name: "Stop" }).isDisabled());
+  });
+
+  test("Lift hold asks before it releases a deployment, and says what stays held", async () => {
+    await upload();
+    await api.rollBack({ project });
+    const page = await harness.open(`/projects/${project}`);
+    await press(page, "Lift hold");
+    await page.getByRole("dialog").getByText("Deployment #4 is in flight. Without the hold").waitFor();
+    await press(page.getByRole("dialog"), "Lift hold");
+    await says(page, /Lifting the hold succeeded\..* already Held goes live only if you promote it/);
+  });
+
+  test("a cancellation that arrives too late shows the reason", async () => {
+    const page = await slowRollback();
+    await page.route("**/cancel", async (route) => {
+      finishStart(versions[1]);
+      await says(page, "Rolling back to #2 succeeded.");
+      await route.continue();
+    });
+    await press(page, "Cancel request");
+    await says(page, /Cancelling the request failed: .*cannot be cancelled/);
+  });
+
+  test("the actions work for versions that are older than the newest 50 deployments", async () => {
+    while (versions.length < 52) versions.push(await deploy());
+    await api.promote(versions[0]);
+    const page = await harness.open(`/deployments/${versions[0]}`);
+    await press(page, "Roll back…");
+    await press(page.getByRole("dialog", { name: "Roll back to #52?" }), "Cancel");
+    await page.goto(`${harness.url}/#/projects/${project}`);
+    await press(page, "Redeploy #1");
+    await summary(page, "This deployment is live.");
+    await page.goto(`${harness.url}/#/projects/${project}/production/deployments`);
+    await page.getByRole("link", { name: "Older" }).click();
+    await page.getByRole("button", { name: "Roll back to #2", exact: true }).waitFor();
+    await press(page, "Roll back…");
+    await press(page.getByRole("dialog", { name: "Roll back to #1?" }), "Roll back");
+    await says(page, "Rolling back to #1 succeeded. The live version is #1.");
+  });
+
+  test("a live version that fails to start is not shown as sleeping", async () => {
+    region().keeping.add(versions[2]);
+    const next = await upload();
+    for (const id of [versions[2], next]) region().broken.set(id, "the port never opened");
+    await finishUpload(next);
+    await harness.world.advance("10m");
+    const page = await harness.open(`/projects/${project}`);
+    await summary(page, `${project} failed to start.`);
+    await page.getByText(/^Reason: .*the port never opened/).waitFor();
   });
 
   test("a rollback that resumes after a crash is reported as unknown, and then as successful", async () => {
@@ -156,16 +240,13 @@ describe("switching versions in the dashboard", IN_BROWSER, () => {
   });
 
   test("a promotion warns that it holds deployments, and a held deployment says why", async () => {
-    const held = await harness.world.begin({ name: project, origin: `/${project}`, tree: undefined });
+    const held = await upload();
     const page = await harness.open(`/deployments/${versions[0]}`);
     await press(page, "Promote…");
-    await page
-      .getByRole("dialog")
-      .getByText("In-flight deployments will not go live automatically.")
-      .waitFor();
+    await page.getByRole("dialog").getByText("Deployment #4 is in flight. It will be held").waitFor();
     await press(page.getByRole("dialog"), "Promote");
     await says(page, "Promoting #1 succeeded. The live version is #1.");
-    await harness.world.deployments.sourceArrived(held, { digest: "sha256:source", files: 1, bytes: 1 });
+    await finishUpload(held);
     await page.goto(`${harness.url}/#/projects/${project}`);
     const row = page.getByRole("listitem").filter({ hasText: /^#4/ });
     await row.getByText("Held", { exact: true }).waitFor();

@@ -8,7 +8,7 @@ import { isOutcomeUnknown } from "./connection.ts";
 /** What the server's current state shows about an action whose response was lost. "unverified": it does not show the outcome. */
 export type Finding = "succeeded" | "in progress" | "no effect" | "unverified";
 
-export type Outcome = Finding | "failed" | "cancelled" | "overtaken" | "unknown";
+export type Outcome = Finding | "failed" | "cancelled" | "overtaken" | "outdated" | "unknown";
 
 export type Deed = {
   /** A label without a final period, such as "Stopping it". */
@@ -17,6 +17,8 @@ export type Deed = {
   readonly outcome?: Outcome;
   /** The error, if the action failed. */
   readonly problem?: unknown;
+  /** A sentence to show if the action succeeded. */
+  readonly note?: string;
 };
 
 export type DeedOptions = {
@@ -24,6 +26,7 @@ export type DeedOptions = {
   readonly check?: () => Promise<Finding>;
   /** If true, a success is kept too. */
   readonly reportsSuccess?: boolean;
+  readonly note?: string;
 };
 
 /** Thrown by an action if another change took effect instead. */
@@ -52,17 +55,17 @@ export class Deeds {
     target: string,
     words: string,
     work: () => Promise<unknown>,
-    { check, reportsSuccess = false }: DeedOptions = {},
+    { check, reportsSuccess = false, ...note }: DeedOptions = {},
   ): Promise<boolean> {
     const other = this.#deeds.get(target);
     if (other !== undefined && other.outcome === undefined) return false;
     this.#set(target, { words });
     try {
       await work();
-      this.#set(target, reportsSuccess ? { words, outcome: "succeeded" } : undefined);
+      this.#set(target, reportsSuccess ? { words, ...note, outcome: "succeeded" } : undefined);
       return true;
     } catch (problem) {
-      const deed = { words, outcome: outcomeOf(problem), problem: problem ?? "Unknown error." };
+      const deed = { words, ...note, outcome: outcomeOf(problem), problem: problem ?? "Unknown error." };
       this.#set(target, deed);
       if (deed.outcome === "unknown" && check !== undefined) void this.#findOutcome(target, deed, check);
       return false;
@@ -84,7 +87,7 @@ export class Deeds {
         error instanceof SlipwayError && error.status < 500 ? "unverified" : "unknown",
       );
       if (this.#deeds.get(target) !== deed) return;
-      deed = { words: lost.words, outcome };
+      deed = { ...lost, outcome };
       this.#set(target, deed);
       if (outcome === "succeeded" || outcome === "unverified") return;
       if (outcome === "no effect") rechecks += 1;
@@ -101,5 +104,6 @@ export class Deeds {
 function outcomeOf(error: unknown): Outcome {
   if (error instanceof OvertakenError) return "overtaken";
   if (error instanceof SlipwayError && error.code === "cancelled_by_user") return "cancelled";
+  if (error instanceof SlipwayError && error.code === "environment_changed") return "outdated";
   return isOutcomeUnknown(error) ? "unknown" : "failed";
 }

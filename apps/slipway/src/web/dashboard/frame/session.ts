@@ -2,11 +2,18 @@
 import { defineSession } from "@holdfast/ui";
 import { useEffect, useReducer, useRef } from "preact/hooks";
 
-import type { ActivationView, DeploymentDetail, DeploymentView } from "../../../operations/views.ts";
-import type { SlipwayClient } from "../../api/client.ts";
+import type {
+  ActivationView,
+  DeploymentDetail,
+  DeploymentView,
+  EnvironmentView,
+} from "../../../operations/views.ts";
+import { SlipwayError, type SlipwayClient } from "../../api/client.ts";
 import type { Answer, Answers, Change } from "./answers.ts";
 import type { Deed, Deeds, Finding } from "./deeds.ts";
 import type { Live } from "./live.ts";
+
+const STATUS_CONFLICT = 409;
 
 export type Session = {
   readonly api: SlipwayClient;
@@ -79,10 +86,19 @@ export function useDeployment(id: string): Answer<DeploymentDetail> {
   );
 }
 
-/** Returns an environment's newest deployments. */
-export function useDeployments(project: string, environment: string): Answer<readonly DeploymentView[]> {
-  return useAnswer(`deployments ${project} ${environment}`, (api) =>
-    api.deployments({ project, environment }),
+export function useEnvironment(project: string, environment: string): EnvironmentView | undefined {
+  const { value: projects } = useAnswer("projects", (api) => api.projects());
+  return projects
+    ?.find(({ name }) => name === project)
+    ?.environments.find(({ name }) => name === environment);
+}
+
+/** Returns the versions that an environment can be rolled back to. The first is the default. */
+export function useRollbackTargets(project: string, environment: string): Answer<readonly DeploymentView[]> {
+  return useAnswer(
+    `rollback targets ${project} ${environment}`,
+    (api) => api.rollbackTargets({ project, environment }),
+    ({ kind }) => kind !== "step",
   );
 }
 
@@ -97,6 +113,8 @@ export type ActionOptions = {
   /** Reads the outcome from the server's state if the response is lost. True means "succeeded", and false "no effect". */
   readonly check?: (api: SlipwayClient) => Promise<Finding | boolean>;
   readonly reportsSuccess?: boolean;
+  /** A sentence to show after the report of a success. */
+  readonly note?: string;
 };
 
 export type Perform = (
@@ -112,9 +130,13 @@ export function useDeed(target: string): Doing {
   const { api, answers, deeds } = useSession();
   const renew = useRenewal();
   useEffect(() => deeds.listen(renew), [deeds]);
-  const perform: Perform = (words, work, { onSuccess, check, reportsSuccess = false } = {}) => {
+  const perform: Perform = (words, work, { onSuccess, check, ...report } = {}) => {
     const whole = async (): Promise<void> => {
-      await work(api);
+      await work(api).catch(async (error: unknown) => {
+        // A conflict means that the page is outdated. Reload its data, so that the user can decide again.
+        if (error instanceof SlipwayError && error.status === STATUS_CONFLICT) await answers.changed();
+        throw error;
+      });
       onSuccess?.();
       // The action stays pending until the page shows its result.
       await answers.changed();
@@ -125,7 +147,7 @@ export function useDeed(target: string): Doing {
       await answers.changed();
       return found === true ? "succeeded" : found === false ? "no effect" : found;
     };
-    void deeds.perform(target, words, whole, { check: find, reportsSuccess });
+    void deeds.perform(target, words, whole, { ...report, check: find });
   };
   return { deed: deeds.get(target), perform };
 }

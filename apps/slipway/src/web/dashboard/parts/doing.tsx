@@ -10,6 +10,7 @@ const OUTCOMES: Readonly<Record<Outcome, readonly [Mark, string]>> = {
   failed: ["fail", " failed: "],
   cancelled: ["cancelled", " was cancelled."],
   overtaken: ["warn", ": Another change took effect first."],
+  outdated: ["warn", " was rejected, because the environment changed before the request arrived."],
   unknown: ["warn", ": The outcome is unknown, because the request was interrupted. Checking with Slipway…"],
   "in progress": ["run", " is still in progress."],
   "no effect": ["warn", " has not taken effect."],
@@ -36,6 +37,7 @@ export function Doing({ deed, children }: DoingProps): JSX.Element {
           {text}
           {outcome === "failed" && <Name>{errorText(deed.problem)}</Name>}
           {outcome !== undefined && outcome !== "unknown" && children}
+          {outcome === "succeeded" && deed.note !== undefined && ` ${deed.note}`}
         </>
       )}
     </p>

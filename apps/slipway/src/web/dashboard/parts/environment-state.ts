@@ -23,15 +23,16 @@ const ASLEEP: Life = {
   words: "is sleeping until the next request",
   mark: "idle",
 };
+const FAILED: Life = { word: "Failed to start", words: "failed to start", mark: "fail" };
 export const DELETED: Life = { word: "Offline", words: "is offline", mark: "off" };
 export const LIVE: Life = { word: "Live", words: "is live", mark: "done" };
 
-export function lifeOf({ live, isStopped, awaited, instances }: EnvironmentView): Life {
+export function lifeOf({ live, isStopped, awaited, instances, startFailure }: EnvironmentView): Life {
   const { all, healthy, trouble } = instances;
   if (live === undefined) return NEVER;
   if (isStopped) return STOPPED;
   if (awaited !== undefined) return AWAITED;
-  if (all === 0) return ASLEEP;
+  if (all === 0) return startFailure === undefined ? ASLEEP : FAILED;
   if (trouble === undefined && healthy > 0) return LIVE;
   const words = trouble === undefined ? "is not responding" : troubleWords(trouble);
   return { word: `${words.charAt(0).toUpperCase()}${words.slice(1)}`, words, mark: "fail" };

@@ -23,6 +23,7 @@ const well: EnvironmentView = {
   id: "env",
   name: "production",
   hosts: ["shop.localhost"],
+  revision: "1",
   live: "shop-2",
   instances: { all: 2, healthy: 2 },
   latest,

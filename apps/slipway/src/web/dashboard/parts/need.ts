@@ -6,9 +6,11 @@ import type { EnvironmentView } from "../../../operations/views.ts";
 import { isUnderWay } from "./deployment-state.ts";
 
 export function needOf(environment: EnvironmentView): State | undefined {
-  const { live, latest, instances, isStopped, held } = environment;
+  const { live, latest, instances, isStopped, held, startFailure } = environment;
   const { all, healthy, trouble } = instances;
   const shouldRun = live !== undefined && !isStopped;
+  if (shouldRun && startFailure !== undefined)
+    return bad(`The live version failed to start: ${startFailure}`);
   if (shouldRun && trouble !== undefined)
     return bad(`The application ${troubleWords(trouble)}: ${trouble.reason}.`);
   if (shouldRun && all > 0 && healthy === 0) return bad("No instance is responding.");

@@ -1,0 +1,125 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { until } from "@holdfast/testkit";
+
+import type { Guard } from "../../operations/revision.ts";
+import type { SlipwayClient } from "./client.ts";
+import { ApiHarness } from "./testing/api-harness.ts";
+
+const SHOP = { project: "shop" };
+const TREE = { digest: "sha256:source", files: 1, bytes: 1 };
+
+type Action = (client: SlipwayClient, guard: Guard, versions: readonly string[]) => Promise<unknown>;
+type Change = (harness: ApiHarness, versions: readonly string[]) => Promise<unknown>;
+
+/** Deploys four versions and rolls back, so that #3 is live and a hold is set. */
+async function prepare({ world, client }: ApiHarness): Promise<readonly string[]> {
+  Object.assign(world.machine, { instancesMax: 100 });
+  const versions = [await world.deploy(), await world.deploy(), await world.deploy(), await world.deploy()];
+  await world.advance("10m");
+  await client.rollBack(SHOP);
+  await world.advance("10m");
+  return versions;
+}
+
+const ACTIONS: Readonly<Record<string, Action>> = {
+  redeploy: (client, guard, versions) => client.redeploy(versions[2], guard),
+  promote: (client, guard, versions) => client.promote(versions[0], guard),
+  rollback: (client, guard) => client.rollBack(SHOP, guard),
+  stop: (client, guard) => client.stop(SHOP, guard),
+  "stop the live deployment": (client, guard, versions) => client.stopDeployment(versions[2], guard),
+  "stop another deployment": (client, guard, versions) => client.stopDeployment(versions[0], guard),
+  wake: (client, guard) => client.wake(SHOP, guard),
+  unpin: (client, guard) => client.unpin(SHOP, guard),
+};
+
+const CHANGES: Readonly<Record<string, Change>> = {
+  "a later rollback": ({ client }) => client.rollBack(SHOP),
+  "a switch away and back": async ({ client }, versions) => {
+    await client.promote(versions[3]);
+    await client.rollBack(SHOP);
+  },
+  "a lifted hold": ({ client }) => client.unpin(SHOP),
+  "a stop": ({ client }) => client.stop(SHOP),
+  "a new deployment in flight": ({ world }) => world.begin({ tree: undefined }),
+  "a rollback in flight": async ({ client, world }, versions) => {
+    const [region] = world.machine.regions;
+    region.slow.add(versions[1]);
+    client.rollBack(SHOP).catch(() => undefined);
+    await until(() => region.running.includes(versions[1]), "the start");
+  },
+};
+
+describe("conditional actions", () => {
+  for (const [name, change] of Object.entries(CHANGES)) {
+    it(`rejects every action after ${name}, and changes nothing`, async () => {
+      await using harness = await ApiHarness.open();
+      const versions = await prepare(harness);
+      const guard = { ifRevision: (await harness.world.production()).revision };
+      await change(harness, versions);
+      const { revision } = await harness.world.production();
+      for (const [kind, action] of Object.entries(ACTIONS)) {
+        const rejection = { status: 409, code: "environment_changed" };
+        await assert.rejects(action(harness.client, guard, versions), rejection, kind);
+      }
+      assert.equal((await harness.world.production()).revision, revision);
+    });
+  }
+
+  for (const [kind, action] of Object.entries(ACTIONS)) {
+    it(`accepts "${kind}" with the current revision`, async () => {
+      await using harness = await ApiHarness.open();
+      const versions = await prepare(harness);
+      await action(harness.client, { ifRevision: (await harness.world.production()).revision }, versions);
+    });
+  }
+
+  it("accepts only one of several concurrent actions, and still recognizes an idempotent retry", async () => {
+    await using harness = await ApiHarness.open();
+    const { client, world } = harness;
+    const live = await world.deploy();
+    const { revision: ifRevision } = await world.production();
+    const send = (key: string) => client.redeploy(live, { ifRevision, key });
+    const keys = ["a", "b", "c"];
+    const results = await Promise.allSettled(keys.map(send));
+    const accepted = keys.filter((_, index) => results[index].status === "fulfilled");
+    assert.equal(accepted.length, 1);
+    assert.equal((await send(accepted[0])).number, 2);
+  });
+
+  it("keeps the revision while a held deployment finishes, and records its end", async () => {
+    await using harness = await ApiHarness.open();
+    const { client, world } = harness;
+    await world.deploy();
+    const id = await world.begin({ tree: undefined });
+    await client.stop(SHOP);
+    const { revision, inFlight } = await world.production();
+    assert.deepEqual(inFlight, [{ id, number: 2 }]);
+    await world.deployments.sourceArrived(id, TREE);
+    await world.advance("10s");
+    const { status, endedAt } = await client.deployment(id);
+    assert.equal(status, "stopped");
+    assert.notEqual(endedAt, undefined);
+    assert.equal((await world.production()).revision, revision);
+  });
+});
+
+describe("rollback targets", () => {
+  it("start with the version that a rollback uses, however old it is", async () => {
+    await using harness = await ApiHarness.open();
+    const { client, world } = harness;
+    Object.assign(world.machine, { instancesMax: 200 });
+    const first = await world.deploy();
+    assert.deepEqual(await client.rollbackTargets(SHOP), []);
+    for (let count = 1; count < 60; count++) await world.deploy();
+    await client.promote(first);
+    assert.equal((await world.production()).liveNumber, 1);
+    await world.deploy();
+    const targets = await client.rollbackTargets(SHOP);
+    assert.deepEqual([targets.length, targets[0].number, targets[1].number], [50, 1, 60]);
+    assert.equal((await client.rollBack(SHOP)).to, first);
+    const [last] = await client.history(SHOP);
+    assert.deepEqual([last.fromNumber, last.toNumber], [61, 1]);
+  });
+});
