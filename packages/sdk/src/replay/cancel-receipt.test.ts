@@ -99,6 +99,11 @@ const waits: Readonly<Record<string, Handler>> = {
     await timer();
     await ctx.signal("never");
   },
+  "an event after a race that a wait for the same event lost": async (ctx) => {
+    await Promise.race([ctx.waitFor({ name: "never" }, ""), ctx.run("a", () => {})]);
+    await timer();
+    await ctx.waitFor({ name: "never" }, "");
+  },
   "the loser of a race": async (ctx) => {
     const signal = ctx.signal("never");
     await Promise.race([signal, ctx.sleep("1s")]);
@@ -152,17 +157,22 @@ describe("the first run and every replay clean up once", () => {
   }
 });
 
-test("the next sleep throws if the cancellation arrives during a timer after a race with a timeout", async () => {
-  const handler: Handler = async (ctx) => {
-    await Promise.race([ctx.run("a", () => {}).then(String), ctx.sleep("1h")]);
-    await timer();
-    await ctx.sleep("1s");
-  };
-  const { journal } = await cancelLive(handler);
-  const firstResult = journal.findIndex(({ type }) => type === MessageType.RunCompletion);
-  const engine = replay(handler, [...journal.slice(0, firstResult + 1), CANCEL]);
-  assert.equal(failureIn(await engine.attempt()).code, 409);
-});
+for (const [name, wait] of [
+  ["sleep", (ctx: Context) => ctx.sleep("1s")],
+  ["wait for an event", (ctx: Context) => ctx.waitFor({ name: "never" }, "")],
+] as const) {
+  test(`the next ${name} throws if the cancellation arrives during a timer after a race with a timeout`, async () => {
+    const handler: Handler = async (ctx) => {
+      await Promise.race([ctx.run("a", () => {}).then(String), ctx.sleep("1h")]);
+      await timer();
+      await wait(ctx);
+    };
+    const { journal } = await cancelLive(handler);
+    const firstResult = journal.findIndex(({ type }) => type === MessageType.RunCompletion);
+    const engine = replay(handler, [...journal.slice(0, firstResult + 1), CANCEL]);
+    assert.equal(failureIn(await engine.attempt()).code, 409);
+  });
+}
 
 test("a replay of the cleanup receives the same signals as the first run", async () => {
   const handler: Handler = async (ctx) => {

@@ -21,12 +21,19 @@ import { queueMicrotask, type Turns } from "./turns.ts";
  *   code has read the aborted signal. Steps and calls still run, because they may be cleanup. The next wait is
  *   rejected, because the invocation might otherwise never complete.
  * - presumed: The error was delivered to an operation that is not a sleep and may have lost a race. The next
- *   operation is rejected only if it is `ctx.signal`. A signal wait has no command, so the first replay cannot
- *   delay the cancellation until the handler reaches that wait.
+ *   operation is rejected only if it is `ctx.signal` or `ctx.waitFor`. These waits have no command of their own, so
+ *   the first replay cannot delay the cancellation until the handler reaches them.
  */
 type State = "pending" | "uncertain" | "presumed" | "received";
 
-const WAITS: ReadonlySet<OperationKind> = new Set(["sleep", "signal", "awakeable", "promise", "attach"]);
+const WAITS: ReadonlySet<OperationKind> = new Set([
+  "sleep",
+  "signal",
+  "waitFor",
+  "awakeable",
+  "promise",
+  "attach",
+]);
 /** Handlers need not await these operations, so their commands are issued even if the operation is rejected. */
 const MESSAGES: ReadonlySet<OperationKind> = new Set(["send", "settle", "reschedule"]);
 
@@ -107,7 +114,7 @@ export class CancelReceipt {
     this.isPendingForOlderSdk = false;
     // If the handler starts an operation in the round that delivered the cancellation, it is reacting to the cancellation.
     if (!this.#turns.isOver(this.#turn)) this.#state = "received";
-    if (this.#state === "presumed" && kind !== "signal") this.#state = "received";
+    if (this.#state === "presumed" && kind !== "signal" && kind !== "waitFor") this.#state = "received";
     if (this.#state === "received" || (this.#state === "uncertain" && !WAITS.has(kind))) return false;
     const isMessage = MESSAGES.has(kind);
     // If the command is recorded, the original run issued it, so the handler had already received the cancellation.
