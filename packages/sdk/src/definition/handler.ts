@@ -47,9 +47,12 @@ export interface HandlerSpec<CallerInput, Input, Output, CallerOutput>
   readonly on?: EventRef<unknown, Input> | ReadonlyArray<EventRef<unknown, Input>>;
 }
 
+/** The payload of an event. For a union of events, the union of their payloads. */
+type PayloadOf<On extends EventRef> = NonNullable<On["~types"]>["value"];
+
 /** The options of a handler whose input is an array of event payloads. */
-export interface BatchHandlerSpec<Payload> extends ExecutionOptions {
-  readonly on: EventRef<unknown, Payload> | ReadonlyArray<EventRef<unknown, Payload>>;
+export interface BatchHandlerSpec<On extends EventRef> extends ExecutionOptions {
+  readonly on: On | readonly On[];
   /**
    * Collects events into one invocation. An object has a separate batch for each key.
    *
@@ -93,10 +96,18 @@ export interface SharedHandler<in Context, Input, Output> extends AnySharedHandl
 }
 
 /** Defines a handler that takes events in batches. */
-export function handler<Context, Payload, Output = void>(
-  spec: BatchHandlerSpec<Payload>,
-  run: (context: Context, payloads: Payload[]) => Output | Promise<Output>,
-): Handler<Context, Payload[], Output>;
+export function handler<Context, On extends EventRef, Output = void>(
+  spec: BatchHandlerSpec<On>,
+  run: (context: Context, payloads: Array<PayloadOf<On>>) => Output | Promise<Output>,
+): Handler<Context, Array<PayloadOf<On>>, Output>;
+/** Defines a handler that subscribes to several events. Its input is the union of their payloads. */
+export function handler<Context, On extends EventRef, Output = void, CallerOutput = Output>(
+  spec: Omit<HandlerSpec<PayloadOf<On>, PayloadOf<On>, Output, CallerOutput>, "on" | "input"> & {
+    readonly on: readonly On[];
+    readonly input?: undefined;
+  },
+  run: (context: Context, payload: PayloadOf<On>) => Output | Promise<Output>,
+): Handler<Context, PayloadOf<On>, CallerOutput>;
 /**
  * Defines a handler with options. A handler without options can be a plain async function.
  *
