@@ -1,11 +1,5 @@
 /** Reads the input of an invocation that events started. A codec binds each value to its event, not to the handler. */
-import {
-  decodeValue,
-  EVENTS_HEADER,
-  splitBatch,
-  type EventHeader,
-  type InputCommand,
-} from "@holdfast/protocol";
+import { EVENTS_HEADER, splitBatch, type EventHeader, type InputCommand } from "@holdfast/protocol";
 
 import type { Subscription } from "../definition/event.ts";
 import { PauseError } from "../errors.ts";
@@ -33,8 +27,6 @@ export function decodeEvents(
   const takesBatches = subscription?.batch !== undefined;
   if (isBatch(events) && !takesBatches)
     throw new PauseError("the input is a batch of events, but the handler no longer has the option batch");
-  // Without a custom codec, the batch is one JSON array.
-  if (isBatch(events) && codec.decode === decodeValue) return decodeValue(input);
   const lengths = events.map(([, , , bytes = 0]) => bytes);
   const values = isBatch(events) ? (splitBatch(input, lengths) ?? splitEdited(input)) : [input];
   const payloads = values.map((value, index) => {

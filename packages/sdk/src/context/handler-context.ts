@@ -2,6 +2,7 @@
 import {
   FIRST_AWAKEABLE_SIGNAL,
   formatAwakeableId,
+  EVENTS_HEADER,
   MessageType,
   reasonText,
   SCHEDULE_DUE_HEADER,
@@ -145,7 +146,12 @@ export class HandlerContext implements Context {
   }
 
   get headers(): ReadonlyMap<string, string> {
-    this.#headers ??= new Map(this.#input.headers.map(([name, value]) => [name.toLowerCase(), value]));
+    // A handler may forward its headers, and a callee that received `EVENTS_HEADER` would decode its input as events.
+    this.#headers ??= new Map(
+      this.#input.headers
+        .filter(([name]) => name !== EVENTS_HEADER)
+        .map(([name, value]) => [name.toLowerCase(), value]),
+    );
     return this.#headers;
   }
 

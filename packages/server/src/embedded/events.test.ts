@@ -95,6 +95,32 @@ describe("subscribers", () => {
     ]);
   });
 
+  it("keeps undefined and null apart in a batch", async () => {
+    let batch: unknown[] = [];
+    const ping = event("ping");
+    const take = handler({ on: ping, batch: { size: 3, within: "5s" } }, (ctx: Context, payloads) =>
+      ctx.run("take", () => void (batch = payloads)),
+    );
+    await using engine = await createTestEngine({ services: [service("s", { take })] });
+    for (const payload of [undefined, null, new Date(1)]) await emit(engine, ping, "", payload);
+    await engine.settle();
+    assert.deepEqual(batch, [undefined, null, new Date(1)]);
+  });
+
+  it("does not pass its events to a callee that receives its headers", async () => {
+    let seen: unknown;
+    const store = service("store", {
+      put: (ctx, sum: number) => ctx.run("put", () => void (seen = [sum, ctx.events])),
+    });
+    const add = handler({ on: tick, batch: { size: 2, within: "5s" } }, (ctx: Context, [a = 0, b = 0]) =>
+      ctx.call(store.put, a + b, { headers: Object.fromEntries(ctx.headers) }),
+    );
+    await using engine = await createTestEngine({ services: [store, service("s", { add })], log: quiet });
+    for (const count of [1, 2]) await emit(engine, tick, "", count);
+    await engine.settle();
+    assert.deepEqual(seen, [3, []]);
+  });
+
   it("fails the invocation of an invalid event, but pauses a batch that also has valid ones", async () => {
     const one = handler({ on: paid }, quiet);
     const many = handler({ on: paid, batch: { size: 2, within: "1s" } }, quiet);
