@@ -8,6 +8,7 @@ import {
   encodeMessage,
   FrameDecoder,
   FRAMES_MEDIA_TYPE,
+  isUndoName,
   MessageType,
   type Frame,
   type SdkMessage,
@@ -59,6 +60,9 @@ export class RequestSession implements Session, ExchangeListener {
   #stopWaiting: () => void;
   #heardAt: number;
   #hasPings = false;
+  /** The completion ids of the steps that have written to a stream. */
+  readonly #writingSteps = new Set<number>();
+  #hasBegunUndo = false;
 
   constructor(options: RequestSessionOptions, listener: SessionListener) {
     this.#options = options;
@@ -88,18 +92,25 @@ export class RequestSession implements Session, ExchangeListener {
 
   /**
    * Closes the request, so that a cancellation does not have to wait for a long step. This aborts the step's `AbortSignal`,
-   * and the next attempt finds the cancellation in its journal.
+   * and the next attempt finds the cancellation in its journal. The handler can no longer report the interrupted steps, so
+   * the session reports them. An undo step is executed again, so its output must be withdrawn instead.
    */
   interrupt(): void {
     if (this.#isOver) return;
     this.abort("cancelled");
-    const message = {
+    const stopped = [...(this.#hasBegunUndo ? [] : this.#writingSteps)].map(
+      (completionId) => ({ type: MessageType.StepStopped, completionId }) as const,
+    );
+    const suspension = {
       type: MessageType.Suspension,
       completions: [],
       signals: [CANCEL_SIGNAL],
       namedSignals: [],
     } as const;
-    queueMicrotask(() => this.#listener.onMessage(message, encodeMessage(message), 0));
+    queueMicrotask(() => {
+      for (const message of [...stopped, suspension])
+        this.#listener.onMessage(message, encodeMessage(message), 0);
+    });
   }
 
   ackRun(): void {}
@@ -187,6 +198,8 @@ export class RequestSession implements Session, ExchangeListener {
     const message = decodeMessage(type, body) as SdkMessage;
     const bytes = MESSAGE_BYTES + body.length;
     this.#unconsumed += bytes;
+    if (message.type === MessageType.StepOutput) this.#writingSteps.add(message.completionId);
+    if (message.type === MessageType.Run) this.#hasBegunUndo ||= isUndoName(message.name ?? "");
     if (endsAttempt(message)) {
       this.#isOver = true;
       if (this.#isPaused) this.#exchange.resume();
