@@ -26,6 +26,8 @@ const LICENCES = new Set([
 ]);
 /** Packages whose license imposes obligations on redistribution. Only tests use them, and no published package includes them. */
 const FOR_TESTS_ONLY = new Map([["node_modules/axe-core", "MPL-2.0"]]);
+/** A font that the pages embed. Its license allows that if the license is included, which `licensesOf` does. */
+const FONTS = new Map([["node_modules/@fontsource-variable/inter", "OFL-1.1"]]);
 /**
  * The packages that may have install scripts. esbuild's script fetches its binary. It is a build tool and never part of a
  * server.
@@ -119,7 +121,7 @@ test("every installed package has a hash and an approved license", () => {
     }
     assert.ok(integrity !== undefined, path);
     const said = license ?? installed.license;
-    if (said !== undefined && FOR_TESTS_ONLY.get(path) === said) continue;
+    if (said !== undefined && (FOR_TESTS_ONLY.get(path) ?? FONTS.get(path)) === said) continue;
     assert.ok(said !== undefined && LICENCES.has(said), `${path}: ${said}`);
   }
 });
