@@ -31,14 +31,11 @@ it("stores 500 turns with 2 MB of history in less than 30 MB", async (t) => {
     );
     model.doStreamCalls.length = 0;
   }
-  await engine.close();
-  // A restart removes the partly preallocated next log segment, whose size depends on timing.
-  await using restarted = await Holdfast.open({ dir: directory.path, services: [long] });
   const files = readdirSync(directory.path, { recursive: true, encoding: "utf8" });
   const bytes = files.reduce((sum, file) => sum + statSync(join(directory.path, file)).size, 0);
   t.diagnostic(`${bytes} bytes on disk`);
   assert.ok(bytes < 30e6, `${bytes} bytes`);
-  const messages = await chatMessages(restarted, long, "c1");
+  const messages = await chatMessages(engine, long, "c1");
   assert.equal(messages.length, 1_000);
   assert.ok(JSON.stringify(messages).length > 2e6);
 });

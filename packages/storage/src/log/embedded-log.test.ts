@@ -209,9 +209,9 @@ describe("the embedded log's thread", () => {
       const spare = readdirSync(dir).find((name) => name.endsWith(".spare"));
       return spare === undefined ? 0 : statSync(join(dir, spare)).size;
     };
-    await log.append(batchOf(1, 900_000), 0);
-    await until(() => prepared() >= 3 * 1024 * 1024);
-    for (const position of sequence(2, 8)) await log.append(batchOf(position, 300_000), position - 1);
+    await log.append(batchOf(1, 950_000), 0);
+    await until(() => prepared() >= 2 * 1024 * 1024);
+    for (const position of sequence(2, 8)) await log.append(batchOf(position, 250_000), position - 1);
     assert.equal(inspectLog({ dir }).segments.length, 2);
     assert.equal((await readAll(log, 1)).length, 8);
   });

@@ -289,6 +289,9 @@ export class EmbeddedLog implements PartitionLog {
       case "trimmed":
         this.#onTrimmed(reply);
         break;
+      case "shrunk":
+        this.#segments = reply.segments;
+        break;
       case "sealed":
         this.#waiting.shift()?.resolve();
         break;

@@ -21,7 +21,7 @@ import type { WorkerMessage, WorkerOptions } from "./writer-link.ts";
  * handler. It is kept short because damage to the last batch cannot be detected until the seal is written.
  */
 const SEAL_AFTER_MS = 20;
-/** The idle time after which spare files are deleted to free disk space, in milliseconds. */
+/** The idle time after which the log frees disk space, in milliseconds. */
 const GIVE_BACK_AFTER_MS = 60_000;
 
 function main(): void {

@@ -155,14 +155,29 @@ describe("the log writer", () => {
       while (writer.prepare());
       steps.push(filled() / 1024 / 1024);
     }
-    assert.deepEqual(steps, [0, 0, 0, 1, 1, 2, 3, 3, 4]);
+    assert.deepEqual(steps, [0, 0, 0, 0, 0, 1, 1, 1, 2]);
 
     const [writes, syncs] = [disk.writes, disk.syncs];
     append(writer, 200_000);
     // One write and one sync for the header, and one of each for the frames.
     assert.deepEqual([disk.writes - writes, disk.syncs - syncs], [2, 2]);
-    assert.equal(headersOf(disk).at(-1)?.capacity, 4 * 1024 * 1024);
+    assert.equal(headersOf(disk).at(-1)?.capacity, 2 * 1024 * 1024);
   });
+
+  for (const [batchesPerTrim, expectedMib] of [
+    [4, 2],
+    [1000, 8],
+  ] as const) {
+    it(`reaches segments of ${expectedMib} MiB with a checkpoint every ${batchesPerTrim} batches`, () => {
+      const { disk, writer } = openLog(64 * 1024 * 1024);
+      for (let count = 1; count <= 200; count++) {
+        append(writer, 50_000);
+        while (writer.prepare());
+        if (count % batchesPerTrim === 0) writer.trim(writer.tail);
+      }
+      assert.equal(headersOf(disk).at(-1)?.capacity, expectedMib * 1024 * 1024);
+    });
+  }
 
   it("does not prepare the next segment while the log is idle", () => {
     const { disk, writer } = openLog(64 * 1024 * 1024);
@@ -297,6 +312,25 @@ describe("the log writer", () => {
     assert.equal(disk.usedBytes(), 2 * 8192);
     writer.giveBack();
     assert.equal(disk.usedBytes(), 2 * 8192);
+  });
+
+  it("returns to one small segment when it is idle and needs none of its batches", () => {
+    const MIB = 1024 * 1024;
+    const { disk, options, writer } = openLog(4 * MIB);
+    while (disk.usedBytes() < 8 * MIB) {
+      append(writer, 100_000);
+      while (writer.prepare());
+    }
+    const { tail } = writer;
+    writer.trim(tail - 1);
+    writer.giveBack();
+    assert.equal(readLog(disk, writer).at(-1)?.position, tail);
+    writer.trim(tail);
+    writer.giveBack();
+    assert.equal(disk.usedBytes(), MIB);
+    append(writer, 1000);
+    disk.cutPower({ survival: 0 });
+    assert.deepEqual(readLog(disk, LogWriter.open(options)), [batchOf(tail + 1, 1000)]);
   });
 
   it("continues when a spare file cannot be deleted, and deletes it on the next open", () => {

@@ -18,7 +18,9 @@ import { SpareSegment } from "./spare-segment.ts";
  * The maximum growth factor from one segment to the next. The first segment is small, so that a short-lived process writes
  * little.
  */
-const GROWTH = 4;
+const GROWTH = 2;
+/** Segments stop growing once one has lasted for this many checkpoints, because a larger one would only occupy more disk space. */
+const TRIMS_PER_SEGMENT = 4;
 
 /**
  * The next segment is zero-filled gradually, while the active segment is between `FILL_FROM` and `FILL_UNTIL` full. A batch
@@ -57,6 +59,11 @@ export class LogWriter {
   #nextSpare: number;
   #tail: number;
   #sealed: number;
+  /** The position of the latest trim in this process. */
+  #trimmed = -1;
+  /** The number of trims since the active segment was started, and the growth factor for the next segment. */
+  #trims = 0;
+  #growth = GROWTH;
   /** If true, the next segment is not filled in advance, because the checkpoint needs the remaining space. */
   #spaceIsShort = false;
   #failure: LogFailedError | undefined;
@@ -156,7 +163,7 @@ export class LogWriter {
     this.#requireUsable();
     if (this.#spaceIsShort || this.#reusable.length > 0) return false;
     const { capacity } = this.#active.header;
-    const size = Math.min(this.#options.segmentBytes, capacity * GROWTH);
+    const size = Math.min(this.#options.segmentBytes, capacity * this.#growth);
     const progress = (this.#active.offset / capacity - FILL_FROM) / (FILL_UNTIL - FILL_FROM);
     const due = size * Math.min(1, progress);
     const filled = this.#spare?.filled ?? 0;
@@ -170,12 +177,29 @@ export class LogWriter {
     return false;
   }
 
-  /** Deletes all spare files but one. Called when the log has been idle for a while. */
+  /**
+   * Frees disk space. Called when the log has been idle for a while. If the log needs none of its batches, it continues in a
+   * segment of the opening size, as it does after a start. Otherwise it deletes all spare files but one.
+   */
   giveBack(): void {
     this.#requireUsable();
+    if (this.#trimmed === this.#tail && this.#active.header.capacity > OPENING_BYTES) {
+      this.#discardSpares();
+      if (this.#roll(0)) this.#trimIfPossible();
+      this.#discardSpares();
+    }
     if (this.#reusable.length === 0) return;
     this.#discardSpare();
     for (const spare of this.#reusable.splice(1)) this.#run("trim", () => spare.discard());
+  }
+
+  #trimIfPossible(): void {
+    try {
+      this.trim(this.#trimmed);
+    } catch (error) {
+      // The file stays part of the log. The next checkpoint's trim reports the cause.
+      if (error instanceof LogFailedError) throw error;
+    }
   }
 
   /** Deletes all spare files, and prepares no new ones until the log rolls over to a new file or is trimmed. */
@@ -195,6 +219,8 @@ export class LogWriter {
    */
   trim(upTo: number): void {
     this.#requireUsable();
+    this.#trimmed = upTo;
+    this.#trims += 1;
     const { disk, directory } = this.#options;
     for (;;) {
       const [oldest, next] = this.#segments;
@@ -232,8 +258,11 @@ export class LogWriter {
   /** Ensures that `length` bytes and a seal fit after the active offset. Returns false if the disk is full. */
   #makeSpace(length: number): boolean {
     const { capacity } = this.#active.header;
-    if (this.#active.offset + length + SEAL_BYTES <= capacity) return true;
+    return this.#active.offset + length + SEAL_BYTES <= capacity || this.#roll(length);
+  }
 
+  /** Starts a new segment with room for at least `length` bytes and a seal. Returns false if the disk is full. */
+  #roll(length: number): boolean {
     const { segmentBytes, directory, disk, crc32 } = this.#options;
     const needed = SEGMENT_HEADER_BYTES + length + SEAL_BYTES;
     const size = Math.max(this.#spare?.filled ?? 0, needed, Math.min(segmentBytes, OPENING_BYTES));
@@ -268,6 +297,8 @@ export class LogWriter {
     this.#run("roll", () => disk.syncDirectory(directory));
 
     // 4. Switch to the new segment. Its header proves that the last batch before it was durable.
+    this.#growth = this.#trims < TRIMS_PER_SEGMENT ? GROWTH : 1;
+    this.#trims = 0;
     this.#active.file.close();
     this.#active = { file: promoted.file, header: promoted.header, offset: SEGMENT_HEADER_BYTES };
     this.#segments = [...this.#segments, { fileName: promoted.fileName, firstPosition }];

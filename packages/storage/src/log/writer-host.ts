@@ -37,6 +37,8 @@ export type WriterReply =
       readonly failure: WriterFailure | undefined;
     }
   | { readonly kind: "sealed" }
+  /** The idle log has replaced its segment. This is not a reply to a request. */
+  | { readonly kind: "shrunk"; readonly segments: readonly SegmentEntry[] }
   | { readonly kind: "failed"; readonly failure: WriterFailure };
 
 /** An error as plain fields, because errors lose their class when they are sent between threads. */
@@ -89,6 +91,9 @@ export class WriterHost {
 
   giveBack(): void {
     this.#guard(() => this.#writer.giveBack());
+    if (this.#writer.segments === this.#knownSegments) return;
+    this.#knownSegments = this.#writer.segments;
+    this.#reply({ kind: "shrunk", segments: this.#knownSegments });
   }
 
   #append(groups: readonly FrameGroup[]): void {
