@@ -72,7 +72,7 @@ export function emitEvent({ ctx }: Scope, { name, key, id }: EmitNode, place: st
   return place;
 }
 
-/** The waits of one invocation must run sequentially, so that it reports the events in the order of their arrival. */
+/** Concurrent waits for one topic must all have a timeout, so that they report their events in the order of arrival. */
 export async function waitForEvent(scope: Scope, node: WaitForNode, place: string): Promise<string> {
   const { ctx, host } = scope;
   const { name, key, timeoutMs, looksBack } = node;

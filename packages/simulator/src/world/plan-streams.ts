@@ -35,6 +35,7 @@ export function withStreams(random: Random, plan: Plan): Plan {
   for (const stream of STREAMS) add(random.pick([1, time()]), drawReader(random, stream));
   for (let count = random.between(3, 7); count > 0; count--) drawWriter(random, time(), add);
   for (let count = random.between(2, 6); count > 0; count--) drawWaiter(random, time(), add);
+  for (let count = random.between(2, 5); count > 0; count--) drawRivalWaits(random, time(), add);
   drawListUsers(random, time, add);
   for (let count = random.between(2, 10); count > 0; count--) {
     const { id: eventId, ...topic } = drawEvent(random);
@@ -68,17 +69,71 @@ function drawOutput(random: Random, stream = random.pick(STREAMS)): NonNullable<
   return { stream, items: random.between(1, 3), size: random.pick([0, 0, 0, 6_000]) };
 }
 
-/** Makes half of the steps write to a stream. Calls with an idempotency key share their program, so they are left unchanged. */
+/**
+ * Makes half of the steps write to a stream, and puts a node of this theme before some of the others. Calls with an
+ * idempotency key share their program, so they are left unchanged.
+ */
 function withOutputs(random: Random, program: Program): Program {
   const visit = (value: unknown): unknown => {
-    if (Array.isArray(value)) return value.map(visit);
+    if (Array.isArray(value))
+      return value.flatMap((each: unknown) =>
+        isStep(each) && random.chance(0.3) ? [drawInserted(random), each] : [visit(each)],
+      );
     if (typeof value !== "object" || value === null || "idempotencyKey" in value || "id" in value)
       return value;
-    if ("kind" in value && value.kind === "run")
-      return random.chance(0.5) ? { ...value, writes: drawOutput(random) } : value;
+    if (isStep(value)) return random.chance(0.5) ? { ...value, writes: drawOutput(random) } : value;
     return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, visit(field)]));
   };
   return visit(program) as Program;
+}
+
+function isStep(value: unknown): value is RunNode {
+  return typeof value === "object" && value !== null && "kind" in value && value.kind === "run";
+}
+
+/** Draws a node that can run anywhere, also concurrently with others. */
+function drawInserted(random: Random): Node {
+  const topic = { name: "seen", key: "anywhere" };
+  const wait = {
+    kind: "wait-for",
+    ...topic,
+    looksBack: true,
+    timeoutMs: random.pick([1, 50, 3_000]),
+  } as const;
+  return random.pick<Node>([
+    wait,
+    wait,
+    { kind: "emit", ...topic },
+    { kind: "stream", stream: "log", items: 1 },
+  ]);
+}
+
+/** Adds a handler whose waits for one topic run concurrently, lose races, and continue after a cancellation. */
+function drawRivalWaits(random: Random, at: number, add: Add): void {
+  const topic = { name: "seen", key: `rivals-${at}` };
+  const ms = (): number => random.pick([1, 50, 400, 5_000]);
+  const wait = (): Node => ({ kind: "wait-for", ...topic, looksBack: false, timeoutMs: ms() });
+  const leaf = (): Node =>
+    random.pick<Node>([
+      wait(),
+      wait(),
+      { kind: "emit", ...topic },
+      { kind: "sleep", ms: ms(), named: false },
+      { kind: "run", plan: random.pick(["flaky", "slow"] as const), times: 1, ms: ms() },
+    ]);
+  const leaves = (): Node[] => Array.from({ length: random.between(1, 3) }, leaf);
+  const block = (): Node => ({
+    kind: "branches",
+    join: random.pick(["race", "all"] as const),
+    branches: Array.from({ length: random.between(2, 3) }, leaves),
+  });
+  const of = add(
+    at,
+    send(PLAIN, [{ kind: "try", body: [block(), block()], always: [wait(), block()] }, wait()]),
+  );
+  for (let count = random.below(6); count > 0; count--)
+    add(at + random.below(random.pick([200, 6_000])), { kind: "emit", ...topic });
+  drawInterruption(random, at, of, add);
 }
 
 function drawReader(random: Random, stream: string): ReadOperation {
