@@ -29,6 +29,7 @@ export function streamsHistory(sliceSize = defaultFoldSettings.sliceSize): Histo
       else if (kind < 20) world.fireDue();
       else if (kind < 21) world.advance(draws.oneOf([1, 100, 400, 1_100]));
       else if (kind < 22) restartOne(world, draws);
+      else if (kind < 23 && draws.below(2) === 1) clearByOperator(draws);
       else makeRoom(world, draws);
     },
   };
@@ -100,6 +101,11 @@ function restartOne(world: World, draws: Draws): void {
   draws.apply({ kind: "kill", id });
   draws.apply({ kind: "restart", id, newId, fromCommand: draws.below(6), deployment: undefined });
   world.continueCompletionIds(newId, id);
+}
+
+function clearByOperator(draws: Draws): void {
+  const object = { service: draws.oneOf(["cart", "lazy"]), key: "ada" };
+  draws.apply({ kind: "patch-state", ...object, expectedVersion: -1, entries: [], clearsLists: true });
 }
 
 function anyEvent(draws: Draws): NewEvent {

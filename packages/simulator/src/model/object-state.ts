@@ -126,6 +126,7 @@ export function patchState(state: ModelState, record: PatchState) {
   const after = new Map(record.entries);
   if (record.entries.some(([, value]) => isTooLarge(state, value, after)))
     throw new Refused("limit-exceeded");
+  if (record.clearsLists === true) object.lists.clear();
   object.state = after;
   object.version += 1;
   return { version: object.version };
