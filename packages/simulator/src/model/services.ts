@@ -208,8 +208,13 @@ function servedBy({ manifest }: Pick<ModelDeployment, "manifest">): object {
 /** Lists the breaking changes between two revisions of a service. */
 function breaks(old: ServiceManifest, now: ServiceManifest): string[] {
   if (now.kind !== old.kind) return [`${old.name} would be a ${now.kind}`];
-  const changed = old.handlers.filter(({ name, kind }) => handlerOf(now, name)?.kind !== kind);
-  return changed.map(({ name }) => `handler ${name} would disappear or change`);
+  return old.handlers.flatMap(({ name, kind, on = [], batch }) => {
+    const next = handlerOf(now, name);
+    if (next?.kind !== kind) return [`handler ${name} would disappear or change`];
+    const lost = on.filter((event) => !(next.on ?? []).includes(event));
+    if (batch !== undefined && next.batch === undefined) lost.push("batches");
+    return lost.map((what) => `handler ${name} would no longer receive ${what}`);
+  });
 }
 
 /** Updates a deployment in place. Existing services keep their revisions, and added services get a new one. */
