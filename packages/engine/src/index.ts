@@ -149,7 +149,7 @@ export { budgetOf } from "./rules/slices.ts";
 export type { NewEvent, Recipient } from "./event-rows.ts";
 export type { StreamWrittenEffect } from "./effect.ts";
 export type { EmitEventRecord } from "./record.ts";
-export { listsOf, withListItems } from "./rules/lists.ts";
+export { listsOf, replayBytes, withListItems } from "./rules/lists.ts";
 export { eventIdKey } from "./tables/event-tables.ts";
 export { streamOutcome } from "./rules/streams.ts";
 export type { SequenceEntry, StreamRow } from "./sequence-rows.ts";

@@ -174,6 +174,8 @@ export type InvocationExtras = CallExtras & {
   readonly streams?: readonly WrittenStream[];
   /** The ids of the lists that the journal contains reads of. See `rules/lists.ts`. */
   readonly lists?: readonly number[];
+  /** The size of the items of those reads, in bytes. A replay needs that much memory in addition to the journal. */
+  readonly listBytes?: number;
   /** The position after which the invocation sees events, if `createdAt` does not determine it. See `startPosition`. */
   readonly eventsAfter?: number;
 };

@@ -68,7 +68,10 @@ export function createRestart(
   fold.tables.invocations.insert(record.newId, row, true);
   // Without an event so far, the creation time of the restart is an equally good start.
   if (fold.tables.events.log.position > 0) setExtras(row, { eventsAfter: startPosition(known) });
-  for (const list of known.extras?.lists ?? []) holdList(fold, row, list);
+  if (record.fromCommand > 0 && known.extras?.lists !== undefined) {
+    for (const list of known.extras.lists) holdList(fold, row, list);
+    setExtras(row, { listBytes: known.extras.listBytes });
+  }
   fold.watcher?.created(row);
   if (row.target.kind === "run") editObject(fold.tables, row.target).runId = row.id;
   if (isPartial)

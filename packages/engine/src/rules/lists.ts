@@ -36,11 +36,16 @@ export function holdList({ tables }: Fold, row: Invocation, id: number): void {
   tables.sequences.lists.edit(listKey(id)).references += 1;
 }
 
+/** Returns the number of bytes that a replay of the invocation loads. */
+export function replayBytes({ journalBytes, extras }: Readonly<Invocation>): number {
+  return journalBytes + (extras?.listBytes ?? 0);
+}
+
 /** Call before the journal of an invocation is removed. */
 export function releaseLists(fold: Fold, invocation: string): void {
   const held = fold.tables.invocations.get(invocation)?.extras?.lists;
   if (held === undefined) return;
-  setExtras(fold.tables.invocations.edit(invocation), { lists: undefined });
+  setExtras(fold.tables.invocations.edit(invocation), { lists: undefined, listBytes: undefined });
   for (const id of held) release(fold, id);
 }
 

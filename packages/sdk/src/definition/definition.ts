@@ -118,7 +118,7 @@ export function defineHandler(
     isRaw: isRaw(input),
     output: requireSchema(spec.output, `output of ${what}`),
     tags,
-    subscription: subscriptionOf(what, place.kind, spec),
+    subscription: subscriptionOf(what, place.kind, spec, isRaw(input)),
     promises: place.promises,
     since: sinceNamesIn(called),
     run: called,

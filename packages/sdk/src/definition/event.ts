@@ -73,12 +73,17 @@ export function subscriptionOf(
   what: string,
   kind: HandlerKind,
   spec: { readonly on?: unknown; readonly batch?: BatchOptions; readonly verify?: unknown },
+  isRaw: boolean,
 ): Subscription | undefined {
   // An option that is present but undefined is usually an event that a circular import has not defined yet.
   const events =
     "on" in spec ? [spec.on].flat().map((each) => requireEvent(each, `The option on of ${what}`)) : [];
   if (events.length > 0 && spec.verify !== undefined)
     throw new UsageError(`${what} cannot have both verify and on, because an event has no signature.`);
+  if (events.length > 0 && isRaw)
+    throw new UsageError(
+      `${what} cannot have both raw input and on, because its input is the event's payload.`,
+    );
   const batch = spec.batch ?? undefined;
   if (batch === undefined) return events.length === 0 ? undefined : { events, batch };
   if (events.length === 0)

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { event, handler, object, service, workflow, type Context } from "@holdfast/sdk";
+import { event, handler, object, raw, service, workflow, type Context } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { eventRecord } from "../engine/event-record.ts";
@@ -65,6 +65,14 @@ describe("subscribers", () => {
       [...seen.values()],
       services.map(() => [1, 2, 3]),
     );
+  });
+
+  it("rejects options that cannot work with events", () => {
+    const defined = (spec: object) => () => service("s", { go: handler(spec, quiet) });
+    assert.throws(defined({ on: undefined }), /requires the result of event\(\)/);
+    assert.throws(defined({ on: tick, input: raw }), /both raw input and on/);
+    assert.throws(defined({ batch: { size: 2, within: "1s" } }), /requires the option on/);
+    assert.throws(defined({ on: tick, batch: { size: 0, within: "1s" } }), /size from 1 to 1000/);
   });
 
   it("rejects an event as a whole if one subscriber needs a key", async () => {

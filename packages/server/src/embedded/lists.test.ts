@@ -124,6 +124,21 @@ describe("lists", () => {
     assert.deepEqual(leftovers(engine), []);
   });
 
+  it("pauses an invocation whose reads would make a replay exceed the journal's size limit", async () => {
+    const loop = object("loop", {
+      go: async (ctx) => {
+        ctx.state.list("items").append("x".repeat(30_000));
+        for (let count = 0; count < 10; count++) await ctx.state.list("items").read();
+      },
+    });
+    const settings = { journalBytesMax: 100_000 };
+    await using engine = await createTestEngine({ services: [loop], settings, log: () => {} });
+    const { invocationId } = await engine.send(loop.go, "k");
+    await engine.settle();
+    const { status, lastFailure, commandCount } = rowOf(engine, invocationId);
+    assert.deepEqual([status, lastFailure?.code, commandCount], ["paused", "journal-too-long", 5]);
+  });
+
   it("fails a read that would not fit into one message", async () => {
     await using engine = await createTestEngine({ services: [chat] });
     for (let count = 0; count < 3; count++) await engine.call(chat.add, "k", ["x".repeat(6_000_000)]);

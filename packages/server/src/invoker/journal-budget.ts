@@ -6,7 +6,7 @@
  * wait for the budget, blocked handlers are asked to suspend, and reservations expire. Expiry prevents a deadlock, because
  * any handler may depend on an attempt that is waiting, for example through an HTTP request in a step.
  */
-import { isMetered, type Invocation, type Tables } from "@holdfast/engine";
+import { isMetered, replayBytes, type Invocation, type Tables } from "@holdfast/engine";
 
 import type { EngineClock } from "../partition/engine-clock.ts";
 import type { AttemptSession } from "./attempt-session.ts";
@@ -50,8 +50,8 @@ export class JournalBudget {
 
   reserve(attempt: AttemptSession, row: Readonly<Invocation>): void {
     if (!isLarge(row)) return;
-    this.#reservations.set(attempt, row.journalBytes);
-    this.#reservedBytes += row.journalBytes;
+    this.#reservations.set(attempt, replayBytes(row));
+    this.#reservedBytes += replayBytes(row);
   }
 
   release(attempt: AttemptSession): void {
@@ -89,6 +89,6 @@ export class JournalBudget {
   }
 }
 
-function isLarge({ journalBytes }: Readonly<Invocation>): boolean {
-  return journalBytes > SMALL_JOURNAL_BYTES_MAX;
+function isLarge(row: Readonly<Invocation>): boolean {
+  return replayBytes(row) > SMALL_JOURNAL_BYTES_MAX;
 }

@@ -14,9 +14,9 @@ import {
   LIST_READ_ITEMS_MAX,
   LISTS_PER_KEY_MAX,
 } from "../../limits.ts";
-import type { Refusal } from "../../rules/fold.ts";
+import { setExtras, type Refusal } from "../../rules/fold.ts";
 import { answer } from "../../rules/journal.ts";
-import { holdList } from "../../rules/lists.ts";
+import { holdList, replayBytes } from "../../rules/lists.ts";
 import { editObject } from "../../rules/locks.ts";
 import type { ListRow } from "../../sequence-rows.ts";
 import { listKey, pageIndex } from "../../tables/sequence-tables.ts";
@@ -81,6 +81,11 @@ export function readList(
   const { fold, row } = context;
   const refusal = refuseRead(row) ?? refuseReusedId(row, command.completionId);
   if (refusal !== undefined) return refusal;
+  const { journalBytesMax } = fold.tables.settings;
+  if (replayBytes(row) > journalBytesMax) {
+    const message = `The journal and the list items that it has read have ${replayBytes(row)} bytes; the limit journalBytesMax is ${journalBytesMax}`;
+    return { code: "journal-too-long", message };
+  }
   record();
   answer(fold, row, MessageType.ReadListCompletion, command.completionId, rangeOf(context, command));
   return undefined;
@@ -92,7 +97,8 @@ function rangeOf(context: CommandContext, command: ReadListCommand): Result {
   const from = command.isFromEnd ? Math.max(0, length - command.from) : Math.min(command.from, length);
   const to = Math.min(from + command.limit, length);
   if (list !== undefined && from < to) {
-    if (to - from > LIST_READ_ITEMS_MAX || bytesBetween(list, from, to) > LIST_READ_BYTES_MAX) {
+    const bytes = bytesBetween(list, from, to);
+    if (to - from > LIST_READ_ITEMS_MAX || bytes > LIST_READ_BYTES_MAX) {
       const message = `One read of the list "${command.key}" can return at most ${LIST_READ_ITEMS_MAX} items and ${LIST_READ_BYTES_MAX} bytes. Read fewer items, with \`last\`, or with \`from\` and \`limit\``;
       return {
         kind: "failure",
@@ -100,6 +106,7 @@ function rangeOf(context: CommandContext, command: ReadListCommand): Result {
       };
     }
     holdList(context.fold, context.row, list.id);
+    setExtras(context.row, { listBytes: (context.row.extras?.listBytes ?? 0) + bytes });
   }
   const { cachedFrom, cachedTo, cachedHash } = command;
   const isCached = cachedFrom <= from && from < cachedTo && cachedTo <= length && from < to;
