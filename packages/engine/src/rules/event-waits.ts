@@ -72,7 +72,7 @@ export function deliverDue(fold: Fold, key: string): void {
 export function deliverAcceptedEvents(fold: Fold, id: string): void {
   const { events, invocations } = fold.tables;
   if (events.log.delivering === 0) return;
-  for (const { kind, timer } of [...(invocations.get(id)?.open.values() ?? [])]) {
+  for (const { kind, timer } of invocations.get(id)?.open.values() ?? []) {
     const waiter = kind === "event" ? events.waiters.get(timer) : undefined;
     if (waiter !== undefined && waiter.offset < (events.topics.get(waiter.topic)?.next ?? 0))
       deliver(fold, timer, waiter);

@@ -101,6 +101,14 @@ export class Kafka {
         ]),
       );
       checkCluster(name, properties);
+      // The new group could be that of another subscription to the same topic.
+      const heir = [...this.#running.values()].find(
+        ({ subscription }) => subscription.cluster === name && subscription.options["group.id"] === undefined,
+      );
+      if (heir !== undefined && properties["group.id"] !== before.properties["group.id"])
+        throw conflict(
+          `subscription ${heir.id} uses the cluster's group.id, so delete it before you change that`,
+        );
       const cluster = { ...before, properties };
       const entry = audit({ action: "update Kafka cluster", target: name, detail: namesOf(properties) });
       await this.#store([CLUSTERS.change(name, cluster), ...entry]);

@@ -134,3 +134,13 @@ it("two subscriptions to one topic cannot share a consumer group", async (t) => 
   await subscribe("main/orders", "mail/send", { "group.id": "mail" });
   await subscribe("main/refunds", "cart/add");
 });
+
+it("a cluster's default group cannot change while a subscription uses it", async (t) => {
+  const { send, subscribe } = await serveKafka(t, {});
+  const properties = { "bootstrap.servers": await unusedAddress() };
+  await send("POST", "/kafka-clusters", { name: "main", properties });
+  await subscribe("main/orders", "cart/add");
+  const update = async (more: object) =>
+    (await send("PATCH", "/kafka-clusters/main", { properties: { ...properties, ...more } })).status;
+  assert.deepEqual([await update({ "group.id": "shop" }), await update({ "client.id": "shop" })], [409, 200]);
+});
