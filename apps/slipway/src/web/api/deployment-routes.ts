@@ -7,7 +7,7 @@ import type { Scope } from "../../model/scope.ts";
 import { RefusedError } from "../../operations/core.ts";
 import type { BegunDeployment, NewDeployment } from "../../operations/deployments.ts";
 import type { DeploymentDetail } from "../../operations/views.ts";
-import { count, guard, ifRevision, limit, name, reason, statuses } from "./fields.ts";
+import { count, guardBody, ifRevision, limit, name, reason, statuses } from "./fields.ts";
 import { ApiError } from "./problem.ts";
 import type { Product } from "./product.ts";
 import { requireHostAccess, requireUnlimited } from "./route-scope.ts";
@@ -206,7 +206,7 @@ function actionRoutes({ deployments, environments }: Product): readonly Route[] 
       summary: "Stops a deployment. You can start it again later.",
       role: "deploy",
       scope: "deployment",
-      body: guard,
+      ...guardBody,
       handle: ({ params, body, actor }) => environments.stopDeployment(params.deployment, actor, body),
     }),
     route({
@@ -215,7 +215,7 @@ function actionRoutes({ deployments, environments }: Product): readonly Route[] 
       summary: "Starts a live deployment that is stopped.",
       role: "deploy",
       scope: "deployment",
-      body: guard,
+      ...guardBody,
       handle: ({ params, body, actor }) => environments.wakeDeployment(params.deployment, { ...body, actor }),
     }),
   ];

@@ -18,8 +18,11 @@ export const ifRevision = name
     "The environment's `revision` from `GET /v1/projects`. If it has changed, the request is rejected with 409.",
   );
 
-/** The body of an action that has no other fields. It is not strict, because earlier releases ignored these bodies. */
-export const guard = z.object({ ifRevision });
+/**
+ * The route options of an action whose only field is `ifRevision`. Earlier releases ignored the bodies of these actions, so
+ * a client may send anything. A body that names the field must be valid, because ignoring it would drop the condition.
+ */
+export const guardBody = { body: z.object({ ifRevision }), bodyField: "ifRevision" };
 
 /** A non-negative integer in a query parameter. The value is coerced, because query parameters arrive as strings. */
 export const count = z.coerce.number().int().min(0);

@@ -2,7 +2,7 @@ import { z } from "zod";
 
 import type { Scope } from "../../model/scope.ts";
 import type { PlaceName } from "./client.ts";
-import { duration, guard, ifRevision, name, reason } from "./fields.ts";
+import { duration, guardBody, ifRevision, name, reason } from "./fields.ts";
 import type { Product } from "./product.ts";
 import { route, type Route } from "./route.ts";
 
@@ -90,7 +90,7 @@ function environmentRoutes({ views, environments }: Product): readonly Route[] {
       summary: "Stops the live deployment. Requests receive an offline page.",
       role: "deploy",
       scope: "project",
-      body: guard,
+      ...guardBody,
       handle: async ({ params, body, actor, scope }) =>
         environments.stop(await idOf(params, scope), actor, body),
     }),
@@ -100,7 +100,7 @@ function environmentRoutes({ views, environments }: Product): readonly Route[] {
       summary: "Starts the live deployment if it is stopped.",
       role: "deploy",
       scope: "project",
-      body: guard,
+      ...guardBody,
       handle: async ({ params, body, actor, scope }) =>
         environments.wake(await idOf(params, scope), { ...body, actor }),
     }),
@@ -111,7 +111,7 @@ function environmentRoutes({ views, environments }: Product): readonly Route[] {
         "Releases the hold that a rollback sets, so that deployments created before the rollback can go live.",
       role: "deploy",
       scope: "project",
-      body: guard,
+      ...guardBody,
       handle: async ({ params, body, actor, scope }) =>
         environments.unpin(await idOf(params, scope), actor, body),
     }),

@@ -8,3 +8,17 @@ it("rejects a deeply nested body with status 400", async () => {
   const request = new Request("http://localhost", { method: "POST", body });
   await assert.rejects(readJson(request), { status: 400, message: /nested/ });
 });
+
+it("finds a field name that spans chunks", async () => {
+  const body = ReadableStream.from(
+    Array.from(Buffer.from('{"ifRevision":"a"}'), (byte) => Uint8Array.of(byte)),
+  );
+  const request = new Request("http://localhost", { method: "POST", body, duplex: "half" });
+  assert.deepEqual(await readJson(request, "ifRevision"), { ifRevision: "a" });
+});
+
+it("rejects a body that has the field after the size limit", async () => {
+  const body = ReadableStream.from([Buffer.alloc(2 * 1024 * 1024, " "), Buffer.from('{"ifRevision":"a"}')]);
+  const request = new Request("http://localhost", { method: "POST", body, duplex: "half" });
+  await assert.rejects(readJson(request, "ifRevision"), { status: 413 });
+});

@@ -9,13 +9,14 @@ const BODY_BYTES_MAX = 1024 * 1024;
 
 /** Reads and validates a request's query and body. */
 export async function readInput(
-  { query, body }: Pick<Route, "query" | "body">,
+  { query, body, bodyField }: Pick<Route, "query" | "body" | "bodyField">,
   request: Request,
 ): Promise<{ readonly query: unknown; readonly body: unknown }> {
   const given = Object.fromEntries(new URL(request.url).searchParams);
   return {
     query: query === undefined ? {} : check(query, given),
-    body: body === undefined || body === "bytes" ? undefined : check(body, await readJson(request)),
+    body:
+      body === undefined || body === "bytes" ? undefined : check(body, await readJson(request, bodyField)),
   };
 }
 
@@ -30,9 +31,12 @@ export function check<Value>(schema: z.ZodType<Value>, value: unknown): Value {
   });
 }
 
-/** Reads and parses a JSON body. An empty body is treated as an empty object. */
-export async function readJson(request: Request): Promise<unknown> {
-  const text = await readText(request);
+/**
+ * Reads and parses a JSON body. An empty body is treated as an empty object. If `field` is given, so is any body that does
+ * not contain that text.
+ */
+export async function readJson(request: Request, field = ""): Promise<unknown> {
+  const text = await readText(request, field);
   if (text.trim() === "") return {};
   const exceeded = jsonLimitFault(text);
   if (exceeded !== undefined) throw new ApiError(400, "invalid", exceeded);
@@ -43,16 +47,24 @@ export async function readJson(request: Request): Promise<unknown> {
   }
 }
 
-async function readText({ body }: Request): Promise<string> {
+/** Returns the body, or an empty string if the body does not contain `field`. */
+async function readText({ body }: Request, field: string): Promise<string> {
   const decoder = new TextDecoder();
   let text = "";
   let bytes = 0;
+  let hasField = false;
+  /** The last chunk, preceded by enough text to find a field name that spans chunks. */
+  let recent = "";
   for await (const chunk of body ?? []) {
-    bytes += chunk.length;
-    if (bytes > BODY_BYTES_MAX) {
-      throw new ApiError(413, "too_large", `The request body is larger than ${BODY_BYTES_MAX} bytes.`);
+    const part = decoder.decode(chunk, { stream: true });
+    if (!hasField) {
+      recent = recent.slice(-field.length) + part;
+      hasField = recent.includes(field);
     }
-    text += decoder.decode(chunk, { stream: true });
+    bytes += chunk.length;
+    if (bytes <= BODY_BYTES_MAX) text += part;
+    else if (hasField)
+      throw new ApiError(413, "too_large", `The request body is larger than ${BODY_BYTES_MAX} bytes.`);
   }
-  return text + decoder.decode();
+  return hasField ? text + decoder.decode() : "";
 }

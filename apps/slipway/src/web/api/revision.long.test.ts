@@ -105,6 +105,50 @@ describe("conditional actions", () => {
   });
 });
 
+describe("the body of stop, wake and unpin", () => {
+  const PLACE = "/v1/projects/shop/environments/production";
+  const pathsOf = (live: string): readonly string[] => [
+    ...["stop", "wake", "unpin"].map((action) => `${PLACE}/${action}`),
+    ...["stop", "wake"].map((action) => `/v1/deployments/${live}/${action}`),
+  ];
+  const post = async ({ url }: ApiHarness, path: string, body: string): Promise<number> => {
+    const headers = { "Content-Type": "application/json" };
+    const response = await fetch(`${url}${path}`, { method: "POST", headers, body });
+    await response.arrayBuffer();
+    return response.status;
+  };
+
+  it("is ignored if it has no revision", async () => {
+    await using harness = await ApiHarness.open();
+    const paths = pathsOf(await harness.world.deploy());
+    const nested = `${"[".repeat(5_000)}${"]".repeat(5_000)}`;
+    for (const body of [
+      "null",
+      "[]",
+      '""',
+      "a=1",
+      "{",
+      '{"reason":1}',
+      nested,
+      "x".repeat(2 * 1024 * 1024),
+    ]) {
+      for (const path of paths) {
+        const what = `${path} ${body.slice(0, 20)}`;
+        assert.equal(await post(harness, path, body), path.endsWith("wake") ? 200 : 204, what);
+        assert.equal((await harness.world.production()).isStopped, path.endsWith("stop"), what);
+      }
+    }
+  });
+
+  it("is rejected if it has a revision that Slipway cannot read", async () => {
+    await using harness = await ApiHarness.open();
+    const paths = pathsOf(await harness.world.deploy());
+    for (const body of ["{ifRevision:old}", "ifRevision=old", '{"ifRevision":null}', '["ifRevision"]'])
+      for (const path of paths) assert.equal(await post(harness, path, body), 400, `${path} ${body}`);
+    assert.equal((await harness.world.production()).isStopped, false);
+  });
+});
+
 describe("rollback targets", () => {
   it("start with the version that a rollback uses, however old it is", async () => {
     await using harness = await ApiHarness.open();

@@ -38,6 +38,8 @@ export interface Route {
   readonly query?: z.ZodObject;
   /** The body's schema, or "bytes" if the route reads the raw body itself. */
   readonly body?: z.ZodType | "bytes";
+  /** If set, the route ignores any body that does not contain this field name, even if the body is not JSON. */
+  readonly bodyField?: string;
   /** Defaults to 200, or to 204 if `handle` returns nothing. */
   readonly status?: 200 | 201 | 202 | 204;
   /** A returned `Response` is sent unchanged. Any other value is sent as JSON. */
