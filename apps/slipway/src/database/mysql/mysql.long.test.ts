@@ -93,6 +93,22 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
     assert.ok(lost > 10);
   });
 
+  it("accepts an action only at the environment's current revision", async () => {
+    await using world = await World.open(mysqlDialect({ address: await newAddress(), owner }));
+    const [first, second] = [await world.deploy(), await world.deploy()];
+    const { id, revision: outdated } = await world.production();
+    const targets = await world.views.rollbackTargets(id);
+    assert.deepEqual([targets.length, targets[0].id], [1, first]);
+    await world.environments.rollBack(id, { actor: "test", ifRevision: outdated });
+    const [{ fromNumber, toNumber }] = await world.views.history(id);
+    assert.deepEqual([fromNumber, toNumber], [2, 1]);
+    const redeploy = (ifRevision) => world.deployments.redeploy(second, "test", { ifRevision });
+    await assert.rejects(redeploy(outdated), { code: "environment_changed" });
+    const { revision } = await world.production();
+    const results = await Promise.allSettled([redeploy(revision), redeploy(revision)]);
+    assert.deepEqual(results.map(({ status }) => status).toSorted(), ["fulfilled", "rejected"]);
+  });
+
   it("completes migrations killed after each statement, with the same foreign keys as SQLite", async () => {
     using line = await FaultyLine.open(server.port);
     const [address, whole] = [await newAddress(), await newAddress()];
