@@ -218,6 +218,36 @@ describe("a chat", () => {
     assert.equal(model.doStreamCalls[4].prompt.length, 1);
   });
 
+  it("does not apply an old decision to a later tool call that has the same ID", async () => {
+    const runs: string[] = [];
+    const model = scriptedModel([toolCall("refund", { order: 1 })], [toolCall("refund", { order: 2 })]);
+    const tools = { refund: counted(runs) };
+    await using harness = await ChatHarness.open({ model, tools, toolApproval: { refund: "user-approval" } });
+    const tab = await harness.tab();
+    await tab.sendMessage({ text: "Hi" });
+    const stale = await harness.tab();
+    await tab.decide("refund", true);
+    await shows(tab, ["Hi", "[refund output-available]|[refund approval-requested]"]);
+    await harness.engine.advance("30d");
+    await stale.decide("refund", true);
+    await until(() => stale.status === "error" || runs.length > 1);
+    assert.deepEqual(runs, ["refund"]);
+  });
+
+  it("accepts a complete response after it has rejected an incomplete one", async () => {
+    const model = scriptedModel([toolCall("refund", {}, "a"), toolCall("refund", {}, "b")], ["Done."]);
+    const tools = { refund: counted([]) };
+    await using harness = await ChatHarness.open({ model, tools, toolApproval: { refund: "user-approval" } });
+    const first = await harness.tab();
+    await first.sendMessage({ text: "Hi" });
+    await first.decide("a", true);
+    await first.sendMessage();
+    assert.match(first.error.message, /needs a decision/);
+    const tab = await harness.tab();
+    for (const id of ["a", "b"]) await tab.decide(id, true);
+    await keeps(harness, tab, ["Hi", "[a output-available]|[b output-available]|Done."]);
+  });
+
   it("closes an approval that a new message supersedes", async () => {
     const runs: string[] = [];
     const model = scriptedModel([toolCall("refund")], ["Fine."]);

@@ -24,7 +24,8 @@ export function messagesOf(entries: readonly UIMessage[]): UIMessage[] {
 export function entriesFor(submission: Submission, entries: readonly UIMessage[]): UIMessage[] {
   const last = entries.at(-1);
   if (submission.type === "respond") {
-    if (last?.id !== submission.messageId || !last.parts.some(isPending))
+    const steps = last?.parts.filter(({ type }) => type === "step-start").length;
+    if (last?.id !== submission.messageId || steps !== submission.steps || !last.parts.some(isPending))
       throw conflict("This answer is no longer waiting for a response");
     const parts = last.parts.map((part) => (isPending(part) ? responded(part, submission.responses) : part));
     return [{ ...last, parts }];

@@ -152,11 +152,7 @@ function submissionOf({ trigger, messageId, messages }: SendOptions<UIMessage>):
     // Without a new message, `sendMessage()` also passes the ID of the last message. Like an edit, that is a new request.
     if (trigger === "submit-message" && messageId === undefined)
       return { id: `append:${message.id}`, type: "append", message };
-    return {
-      id: `replace:${crypto.getRandomValues(new Uint32Array(4)).join("-")}`,
-      type: "replace",
-      message,
-    };
+    return { id: `replace:${randomId()}`, type: "replace", message };
   }
   const stepStart = message.parts.findLastIndex(({ type }) => type === "step-start");
   const responses = message.parts.slice(stepStart + 1).flatMap((part): ToolResponse[] => {
@@ -169,7 +165,13 @@ function submissionOf({ trigger, messageId, messages }: SendOptions<UIMessage>):
       : [];
   });
   const steps = message.parts.filter(({ type }) => type === "step-start").length;
-  return { id: `respond:${message.id}:${steps}`, type: "respond", messageId: message.id, responses };
+  // The history rejects a second response. With a fixed ID, a rejected or stopped response would block the next one.
+  return { id: `respond:${randomId()}`, type: "respond", messageId: message.id, steps, responses };
+}
+
+/** Browsers provide `crypto.randomUUID` only in secure contexts. */
+function randomId(): string {
+  return crypto.getRandomValues(new Uint32Array(4)).join("-");
 }
 
 /** Returns a function that converts the events of one invocation to chunks. */

@@ -21,10 +21,11 @@ export function readAction(body: unknown): Action & { readonly chatId: string } 
 }
 
 export function readSubmission(value: unknown): Submission {
-  const { id, type, message, messageId, responses } = fields(value, "The submission");
+  const { id, type, message, messageId, steps, responses } = fields(value, "The submission");
   check(typeof id === "string" && /^[\x21-\x7e]{1,300}$/.test(id), "The submission has an invalid ID");
   if (type === "respond") {
     checkId(messageId, "messageId");
+    check(Number.isSafeInteger(steps), "steps must be an integer");
     check(Array.isArray(responses), "responses must be an array");
     for (const response of responses) {
       const {

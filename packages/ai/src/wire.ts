@@ -17,7 +17,13 @@ export type Submission = { readonly id: string } & (
       readonly type: "append" | "replace";
       readonly message: UIMessage;
     }
-  | { readonly type: "respond"; readonly messageId: string; readonly responses: readonly ToolResponse[] }
+  | {
+      readonly type: "respond";
+      readonly messageId: string;
+      /** The number of model steps that the user has seen. A provider may reuse a tool call ID in a later step. */
+      readonly steps: number;
+      readonly responses: readonly ToolResponse[];
+    }
 );
 
 /** A request to the route. */
