@@ -218,6 +218,30 @@ describe("a chat", () => {
     assert.equal(model.doStreamCalls[4].prompt.length, 1);
   });
 
+  it("keeps a message and an edit whose answers are stopped before they start", async () => {
+    const model = scriptedModel(["A", hang], ["B", hang]);
+    await using harness = await ChatHarness.open({ model });
+    const count = async () => (await Array.fromAsync(harness.engine.list({ handler: "answer" }))).length;
+    const stopWhileQueued = async (text: string, token: string, send: (tab: Tab) => Promise<void>) => {
+      const [busy, tab] = [await harness.tab(), await harness.tab()];
+      const answered = busy.sendMessage({ text });
+      await until(() => busy.shown.at(-1) === token);
+      const before = await count();
+      const sent = send(tab);
+      await until(async () => (await count()) > before);
+      await tab.holdfast.stop("c1");
+      await busy.holdfast.stop("c1");
+      await Promise.all([sent, answered]);
+    };
+    const stores = (expected: readonly string[]) =>
+      until(async () => (await harness.tab()).shown.join() === expected.join());
+    await stopWhileQueued("1", "A", (tab) => tab.sendMessage({ text: "2" }));
+    await stores(["1", "A", "2"]);
+    await stopWhileQueued("3", "B", (tab) => tab.sendMessage({ text: "two", messageId: tab.lastMessage.id }));
+    await stores(["1", "A", "two"]);
+    assert.equal(model.doStreamCalls.length, 2);
+  });
+
   it("does not apply an old decision to a later tool call that has the same ID", async () => {
     const runs: string[] = [];
     const model = scriptedModel([toolCall("refund", { order: 1 })], [toolCall("refund", { order: 2 })]);

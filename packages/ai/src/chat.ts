@@ -13,7 +13,7 @@ import { convertToModelMessages, type UIMessage } from "ai";
 
 import { Answer } from "./answer.ts";
 import { DurableCall, type Settings, type StepsOptions } from "./durable.ts";
-import { entriesFor, messagesOf } from "./history.ts";
+import { entriesFor, messagesOf, missingEntries } from "./history.ts";
 import { libraryError } from "./provider-error.ts";
 import { readSubmission } from "./validate.ts";
 import { streamName, type Latest, type Submission } from "./wire.ts";
@@ -30,6 +30,8 @@ export type ChatSettingsFunction = (
 /** The return type of `chat`. Pass it to an endpoint or an embedded server, and to `chatRoute`. */
 export interface ChatDefinition extends Servable {
   readonly answer: HandlerRef<[chatId: string, submission: Submission], void>;
+  /** Stores the user's message without answering it, unless the history already has that message. */
+  readonly store: HandlerRef<[chatId: string, submission: Submission], void>;
   /** Returns a page of the history's entries, starting at the given index. */
   readonly entries: HandlerRef<[chatId: string, from: number], UIMessage[]>;
   readonly latest: HandlerRef<[chatId: string, input?: undefined], Latest>;
@@ -59,6 +61,11 @@ export function chat(
   const settingsOf = typeof settings === "function" ? settings : () => settings;
   return object(name, options, {
     answer: (ctx: ObjectContext, submission: Submission) => answer(ctx, name, settingsOf, submission),
+    store: async (ctx: ObjectContext, input: Submission) => {
+      const submission = readSubmission(input);
+      const history = ctx.state.list<UIMessage>(HISTORY);
+      history.append(...missingEntries(submission, await history.read()));
+    },
     entries: shared(READ, (ctx: SharedContext, from: number) =>
       ctx.state.list<UIMessage>(HISTORY).read({ from, limit: PAGE_ENTRIES }),
     ),

@@ -40,6 +40,17 @@ export function entriesFor(submission: Submission, entries: readonly UIMessage[]
   return [closeTools(last, "The user sent another message before the tool call completed."), message];
 }
 
+/** Returns the entries that a submission still has to add after its answer was stopped. */
+export function missingEntries(submission: Submission, entries: readonly UIMessage[]): UIMessage[] {
+  // A tool response is not stored without its answer, so that the user can respond again.
+  if (submission.type === "respond") return [];
+  const { id, parts } = submission.message;
+  const isStored = (entry: UIMessage): boolean =>
+    entry.id === id &&
+    (submission.type === "append" || JSON.stringify(entry.parts) === JSON.stringify(parts));
+  return entries.some(isStored) ? [] : entriesFor(submission, entries);
+}
+
 /** Fails the tool calls of a message that have no result. */
 export function closeTools(message: UIMessage, errorText: string): UIMessage {
   const close = (part: Part): Part => {

@@ -85,10 +85,15 @@ async function perform(
       return Response.json(await call(client, chat.latest, chatId));
     case "submit":
       return Response.json({ invocationId: await submit(action.submission) });
-    case "stop":
+    case "stop": {
+      const { submission } = action;
       // Repeating the submission identifies its invocation, even a queued one, without trusting an ID from the browser.
-      await call(client, chat.stop, chatId, action.submission && (await submit(action.submission)));
+      const invocationId = submission && (await submit(submission));
+      // The answer may not have stored the message yet. This call is queued behind it, and is durable before the cancellation.
+      if (submission !== undefined) await client.send(chat.store, ...([chatId, submission] as never));
+      await call(client, chat.stop, chatId, invocationId);
       return Response.json({});
+    }
     default:
       return follow(client, streamName(chat.answer.service, chatId), action);
   }
