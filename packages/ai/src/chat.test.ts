@@ -242,6 +242,19 @@ describe("a chat", () => {
     assert.equal(model.doStreamCalls.length, 2);
   });
 
+  it("loads and continues a history that exceeds the size limit of one list read", async () => {
+    const model = scriptedModel(["A"]);
+    await using harness = await ChatHarness.open({ model });
+    for (const id of ["a", "b", "c", "d", "e"]) {
+      const message = { id, role: "user", parts: [{ type: "text", text: id }], metadata: id.repeat(4e6) };
+      await harness.engine.call(harness.chat.store, "c1", { id, type: "append", message });
+    }
+    const message = { id: "f", role: "user", parts: [{ type: "text", text: "f" }] };
+    await harness.engine.call(harness.chat.answer, "c1", { id: "f", type: "append", message });
+    assert.equal(model.doStreamCalls[0].prompt.length, 6);
+    assert.deepEqual((await harness.tab()).shown, ["a", "b", "c", "d", "e", "f", "A"]);
+  });
+
   it("does not apply an old decision to a later tool call that has the same ID", async () => {
     const runs: string[] = [];
     const model = scriptedModel([toolCall("refund", { order: 1 })], [toolCall("refund", { order: 2 })]);

@@ -15,6 +15,7 @@ import { Answer } from "./answer.ts";
 import { DurableCall, type Settings, type StepsOptions } from "./durable.ts";
 import { entriesFor, messagesOf, missingEntries } from "./history.ts";
 import { libraryError } from "./provider-error.ts";
+import { readHistory, readPage } from "./read-history.ts";
 import { readSubmission } from "./validate.ts";
 import { streamName, type Latest, type Submission } from "./wire.ts";
 
@@ -32,7 +33,7 @@ export interface ChatDefinition extends Servable {
   readonly answer: HandlerRef<[chatId: string, submission: Submission], void>;
   /** Stores the user's message without answering it, unless the history already has that message. */
   readonly store: HandlerRef<[chatId: string, submission: Submission], void>;
-  /** Returns a page of the history's entries, starting at the given index. */
+  /** Returns a page of the history's entries, starting at the given index. An empty page marks the end. */
   readonly entries: HandlerRef<[chatId: string, from: number], UIMessage[]>;
   readonly latest: HandlerRef<[chatId: string, input?: undefined], Latest>;
   /** Cancels the given invocation, or by default the answer that is in flight. */
@@ -44,7 +45,6 @@ type Open = { readonly invocationId: string; readonly index: number };
 
 const HISTORY = "messages";
 const OPEN = "open";
-export const PAGE_ENTRIES = 100;
 /** A retained journal would keep a copy of the messages for every page load. */
 const READ = { journalRetention: "0s" } as const;
 
@@ -64,10 +64,10 @@ export function chat(
     store: async (ctx: ObjectContext, input: Submission) => {
       const submission = readSubmission(input);
       const history = ctx.state.list<UIMessage>(HISTORY);
-      history.append(...missingEntries(submission, await history.read()));
+      history.append(...missingEntries(submission, await readHistory(history)));
     },
     entries: shared(READ, (ctx: SharedContext, from: number) =>
-      ctx.state.list<UIMessage>(HISTORY).read({ from, limit: PAGE_ENTRIES }),
+      readPage(ctx.state.list<UIMessage>(HISTORY), from),
     ),
     latest: shared(READ, async (ctx: SharedContext): Promise<Latest> => {
       const history = ctx.state.list<UIMessage>(HISTORY);
@@ -92,7 +92,7 @@ async function answer(
   const submission = readSubmission(input);
   const stream = streamName(name, ctx.key);
   const history = ctx.state.list<UIMessage>(HISTORY);
-  const entries = await history.read();
+  const entries = await readHistory(history);
   let added: UIMessage[];
   try {
     added = entriesFor(submission, entries);

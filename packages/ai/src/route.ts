@@ -3,7 +3,7 @@ import type { HandlerRef, StreamEvent } from "@holdfast/protocol";
 import { TerminalError } from "@holdfast/sdk";
 import type { UIMessage } from "ai";
 
-import { PAGE_ENTRIES, type ChatDefinition } from "./chat.ts";
+import type { ChatDefinition } from "./chat.ts";
 import { messagesOf } from "./history.ts";
 import { readAction } from "./validate.ts";
 import { streamName, type Action, type Submission } from "./wire.ts";
@@ -111,8 +111,8 @@ async function readEntries(client: ChatClient, chat: ChatDefinition, chatId: str
   const entries: UIMessage[] = [];
   for (;;) {
     const page = await call(client, chat.entries, chatId, entries.length);
+    if (page.length === 0) return entries;
     entries.push(...page);
-    if (page.length < PAGE_ENTRIES) return entries;
   }
 }
 
