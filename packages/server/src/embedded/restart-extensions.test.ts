@@ -141,6 +141,14 @@ describe("a restart from the failed step", () => {
     });
   }
 
+  it("does not clear a list again after another invocation has appended to it", async () => {
+    await using site = await open(afterRead(({ log }) => log.clear()));
+    await site.engine.call(site.shop.add, "k", "late");
+    await site.engine.call(site.shop.set, "k");
+    await assert.rejects(site.restart(), { code: "restart-unsafe", message: /clear the list `log`/ });
+    assert.deepEqual(await site.items(), ["late"]);
+  });
+
   it("sends an event again only while its ID is retained", async () => {
     const body = afterRead(({ ctx }) => ctx.emit(shipped, "o1", { id: "e1" }));
     await using site = await open(body);

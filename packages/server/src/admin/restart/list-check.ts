@@ -19,6 +19,8 @@ export class ListCheck {
   constructor(tables: Tables, object: Readonly<ObjectRow> | undefined, steps: readonly Step[]) {
     this.#tables = tables;
     this.#versions = versionsIn(tables, object);
+    // A deletion does not say whether its name is a list, and the handler may delete a list that it has never used.
+    for (const name of object?.lists?.keys() ?? []) this.#uses.set(name, []);
     for (const step of steps) {
       const { command } = step;
       if (command.type === MessageType.ClearAllState) for (const uses of this.#uses.values()) uses.push(step);
