@@ -333,6 +333,34 @@ describe("the log writer", () => {
     assert.deepEqual(readLog(disk, LogWriter.open(options)), [batchOf(tail + 1, 1000)]);
   });
 
+  it("stays usable if the power fails or the disk fills up while it returns to a small segment", () => {
+    const run = (fault: (disk: FaultDisk) => void, survival: number): number => {
+      const { disk, options, writer } = openLog(4 * 1024 * 1024);
+      append(writer, 1_100_000);
+      writer.trim(1);
+      const before = disk.operations;
+      fault(disk);
+      try {
+        writer.giveBack();
+        assert.equal(append(writer, 10), "ok");
+      } catch (error) {
+        if (!(error instanceof LogFailedError)) throw error;
+      }
+      const operations = disk.operations - before;
+      disk.cutPower({ survival });
+      disk.setCapacity(Number.POSITIVE_INFINITY);
+      const reopened = LogWriter.open({ ...options, minimumTail: 1 });
+      assert.ok(reopened.tail >= writer.tail && reopened.epoch > writer.epoch);
+      append(reopened, 10);
+      assert.deepEqual(readLog(disk, reopened).at(-1), batchOf(reopened.tail, 10));
+      return operations;
+    };
+    const operations = run(() => {}, 0);
+    for (const count of sequence(1, operations - 1))
+      for (const survival of [0, 0.5]) run((disk) => disk.stopAfter(count), survival);
+    for (const free of [100_000, 300_000]) run((disk) => disk.setCapacity(disk.usedBytes() + free), 0);
+  });
+
   it("continues when a spare file cannot be deleted, and deletes it on the next open", () => {
     const { disk, options, writer } = openLog();
     for (let count = 1; count <= 60; count++) append(writer, 1000);
