@@ -509,6 +509,15 @@ test("a reader discards the lines of a build step that failed", async (t) => {
   await engine.advance("1m");
   assert.deepEqual(await lines, ["Building abc", "execution 2"]);
 
+  replace(t, compiler, {
+    async *run() {
+      for (let count = 0; count < 35; count++) yield await Promise.resolve("x".repeat(1_000_000));
+    },
+  });
+  const large = await engine.send(build, "b2", "abc");
+  await engine.advance("1s");
+  assert.equal((await readBuild(engine, "b2", large.invocationId))[0], "[earlier lines were removed]");
+
   await engine.call(room.post, "lobby", "hello");
   assert.deepEqual(await engine.call(room.post, "lobby", "again"), ["hello", "again"]);
 });

@@ -21,6 +21,7 @@ export async function readBuild(
   let lines: Array<{ value: string; execution?: number }> = [];
   for await (const event of client.stream<string>(`build/${key}`, { invocationId })) {
     if (event.type === "item") lines.push(event);
+    if (event.type === "trimmed") lines.push({ value: "[earlier lines were removed]" });
     if (event.type === "withdrawn") lines = lines.filter((line) => line.execution !== event.execution);
   }
   return lines.map((line) => line.value);

@@ -20,6 +20,8 @@ export interface EventCodec {
 export interface SendEventOptions {
   /** Identifies the event. A later event with the same name, scope and ID is ignored, so such an event is safe to retry. */
   readonly id?: string | undefined;
+  /** An alias of `id`, as in the options of a call. */
+  readonly idempotencyKey?: string | undefined;
   /** Replaces the key that the event's definition derives from the payload. */
   readonly key?: string | undefined;
   readonly scope?: string | undefined;
@@ -114,9 +116,11 @@ export function encodeEvent({ event, payload, ...options }: EventToSend, validat
     );
   }
   const given: unknown = options.key ?? (keyOf === undefined ? "" : keyOf(payload as never));
-  const id: unknown = options.id ?? undefined;
-  if (typeof given !== "string" || (id !== undefined && typeof id !== "string"))
-    throw invalid(`the key and the ID of "${name}" must be strings`);
+  const id: unknown = options.id ?? options.idempotencyKey ?? undefined;
+  if (typeof given !== "string")
+    throw invalid(`the key of "${name}" must be a string, but its type is ${typeof given}`);
+  if (id !== undefined && typeof id !== "string")
+    throw invalid(`the ID of "${name}" must be a string, but its type is ${typeof id}`);
   // A lone surrogate has no UTF-8 encoding. It becomes U+FFFD, as it does in a handler.
   const address = { name, key: given.toWellFormed(), ...(options.scope ? { scope: options.scope } : {}) };
   const root = `event "${name}"`;

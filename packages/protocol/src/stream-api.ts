@@ -87,6 +87,13 @@ export function decodeStreamEvent<Item>(
 export class StreamItems<Item = unknown> {
   #items: Array<Extract<StreamEvent<Item>, { readonly type: "item" }>> = [];
 
+  #isTrimmed = false;
+
+  /** True if retention had removed the oldest items before the reader started, so `values` lacks them. */
+  get isTrimmed(): boolean {
+    return this.#isTrimmed;
+  }
+
   /** The values of the kept items in stream order, as a new array. */
   get values(): Item[] {
     return this.#items.map(({ value }) => value);
@@ -96,6 +103,7 @@ export class StreamItems<Item = unknown> {
   apply(event: StreamEvent<Item>): boolean {
     const before = this.#items.length;
     if (event.type === "item") this.#items.push(event);
+    else if (event.type === "trimmed") this.#isTrimmed = true;
     else if (event.type === "withdrawn") {
       this.#items = this.#items.filter(
         ({ invocationId, execution }) => execution !== event.execution || invocationId !== event.invocationId,

@@ -21,6 +21,8 @@ export interface StreamOptions {
 export interface EmitOptions {
   /** Identifies the event. A later event with the same name, scope and ID is ignored. */
   readonly id?: string;
+  /** An alias of `id`, as in the options of a call. */
+  readonly idempotencyKey?: string;
   /** Replaces the key that the event's definition derives from the payload. */
   readonly key?: string;
   /** Defaults to the scope of the invocation. "" means no scope. */

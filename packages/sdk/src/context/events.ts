@@ -31,7 +31,7 @@ export function emitEvent(
   const key =
     chosen ??
     (keyOf === undefined ? "" : textFrom(keyOf(payload as never), `The key of the event "${name}"`));
-  const id = optionalText(options?.id, "The option id");
+  const id = optionalText(options?.id ?? options?.idempotencyKey, "The option id");
   const scope = scopeFrom(session.start, options);
   const value = session.values.encode(payload, `event "${name}"`, { kind: "event", name, key, ...scope });
   const problem = eventProblem({ name, key, id }, value.length);
@@ -49,6 +49,8 @@ interface Topic {
   readonly address: { readonly event: string; readonly key: string; readonly scope: string };
   /** The position of the last event that the engine has delivered, or 0. */
   after: number;
+  /** The `lookBack` of the first wait. */
+  readonly lookBackMs: number;
   request: Operation<void> | undefined;
 }
 
@@ -81,7 +83,11 @@ export class EventWaits {
     const scope = scopeFrom(session.start, options);
     const lookBack: Duration | undefined = withRecordedDurations(session, options?.lookBack ?? undefined);
     const lookBackMs = milliseconds(lookBack, "lookBack") ?? 0;
-    const topic = this.#topic({ event: name, key, scope: scope.scope ?? "" });
+    const topic = this.#topic({ event: name, key, scope: scope.scope ?? "" }, lookBackMs);
+    if (lookBackMs > topic.lookBackMs)
+      throw new UsageError(
+        `lookBack must be passed to the first wait for the ${topic.label}, because later waits continue from there.`,
+      );
     const place = { kind: "event", name, key, ...scope } as const;
     const read =
       schema === undefined ? session.values.reader(place) : this.#checks.received(topic.label, place, schema);
@@ -91,22 +97,22 @@ export class EventWaits {
       { kind: "named signal", name: topic.label },
       read,
     );
-    if (topic.request?.isSettled !== false) this.#request(topic, lookBackMs, entry);
+    if (topic.request?.isSettled !== false) this.#request(topic, entry);
     return operation;
   }
 
-  #topic(address: Topic["address"]): Topic {
+  #topic(address: Topic["address"], lookBackMs: number): Topic {
     const { event, key, scope } = address;
     const label = `event ${event} with the key ${JSON.stringify(key)}${scope === "" ? "" : ` in the scope ${scope}`}`;
     let topic = this.#topics.get(label);
     if (topic === undefined)
-      this.#topics.set(label, (topic = { label, address, after: 0, request: undefined }));
+      this.#topics.set(label, (topic = { label, address, after: 0, lookBackMs, request: undefined }));
     return topic;
   }
 
-  #request(topic: Topic, lookBackMs: number, entry: Entry): void {
+  #request(topic: Topic, entry: Entry): void {
     const { namedSignals } = this.#session;
-    const { label, address, after } = topic;
+    const { label, address, after, lookBackMs } = topic;
     if (!namedSignals.needs(label)) return;
     const build = (completionId: number) =>
       ({ type: MessageType.RequestEvent, ...address, after, lookBackMs, completionId }) as const;
@@ -115,7 +121,7 @@ export class EventWaits {
       const { position, value } = decodeReceivedEvent(result.value);
       topic.after = position;
       namedSignals.deliver(label, { result: { kind: "value", value }, toNewest: true });
-      this.#request(topic, 0, entry);
+      this.#request(topic, entry);
     };
     topic.request = this.#session.request("event request", label, build, receive, entry);
     namedSignals.requests.set(label, topic.request.awaits);

@@ -67,6 +67,11 @@ describe("subscribers", () => {
     );
   });
 
+  it("takes idempotencyKey as the ID of an event", async () => {
+    await using run = await start((ctx) => ctx.emit(tick, 1, { idempotencyKey: "once" }));
+    assert.equal((await run.engine.emit(tick, 1, { idempotencyKey: "once" })).status, "PreviouslyAccepted");
+  });
+
   it("rejects options that cannot work with events", () => {
     const defined = (spec: object) => () => service("s", { go: handler(spec, quiet) });
     assert.throws(defined({ on: undefined }), /requires the result of event\(\)/);
@@ -175,6 +180,18 @@ describe("ctx.waitFor", () => {
     const { started } = await emit(engine, tick, "k", 3);
     await emit(engine, tick, "k", 4);
     assert.deepEqual(await engine.handle(started?.[0]?.id ?? "").attach(), [4, 2]);
+  });
+
+  it("rejects a lookBack that the first wait did not have", async () => {
+    await using run = await start(async (ctx) => {
+      await ctx.waitFor(tick, "k", { timeout: "1s" });
+      await ctx.waitFor(tick, "k", { lookBack: "1h" });
+    });
+    await run.engine.advance("1s");
+    assert.match(
+      rowOf(run.engine, run.id).lastFailure?.message ?? "",
+      /lookBack must be passed to the first wait/,
+    );
   });
 
   it("keeps an event that arrives between a timeout and the next wait", async () => {

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
+import { StreamItems } from "@holdfast/protocol";
 import { handler, service, TerminalError, type Context } from "@holdfast/sdk";
 
 import { createTestEngine } from "./test-engine.ts";
@@ -234,6 +235,9 @@ describe("retention", () => {
     });
     const late = await readNow(run.engine, OUT);
     assert.deepEqual([late[0], late.length], ["<trimmed>", 6]);
+    const items = new StreamItems();
+    for await (const event of run.engine.stream("out", { invocationId: run.id })) items.apply(event);
+    assert.deepEqual([items.isTrimmed, items.values.length], [true, 4]);
   });
 
   it("removes an idle stream, and does not confuse it with a later one of the same name", async () => {
