@@ -209,17 +209,18 @@ export class Deployments {
    * Cancels an in-flight deployment, or the rollback, promotion or restart that is starting the deployment. Stops any
    * instances that were starting.
    */
-  async cancel(id: string, actor: string): Promise<void> {
+  async cancel(id: string, actor: string, guard: Guard = {}): Promise<void> {
     const { database, clock, desired, engine } = this.#core;
     const message = `Cancelled by ${actor}.`;
     const failure = { code: "cancelled_by_user", message } as const;
     const row = await database.change(async (change) => {
       const found = await change
         .selectFrom("deployment")
-        .select(["status", "liveAt", "invocationId"])
+        .select(["status", "liveAt", "invocationId", "environmentId"])
         .where("id", "=", id)
         .executeTakeFirst();
       if (found === undefined) throw new RefusedError("not_found", `There is no deployment ${id}.`);
+      await requireRevision(change, found.environmentId, guard);
       const at = clock.now();
       const requests = await requestsToStart(change, id);
       if (requests.length > 0 || (found.liveAt !== null && UNDER_WAY.includes(found.status))) {

@@ -70,8 +70,8 @@ export interface EnvironmentView {
   readonly requests?: readonly RequestView[];
   /** True if a stop has been accepted but has not taken effect yet. */
   readonly isStopping?: true;
-  /** The new deployments in flight, oldest first. */
-  readonly inFlight?: readonly Pick<DeploymentView, "id" | "number">[];
+  /** The new deployments in flight, oldest first. `isOverruled` means that a later promotion or stop holds the deployment. */
+  readonly inFlight?: readonly (Pick<DeploymentView, "id" | "number"> & { readonly isOverruled?: true })[];
   /** Set after a rollback. Deployments up to this number do not go live automatically. */
   readonly held?: {
     readonly upTo: number;
@@ -527,7 +527,7 @@ type DeploymentRow = Selectable<DeploymentTable> & {
 
 /** Returns an environment's work in flight and its failed starts. */
 function activityOf(
-  { liveId, isStopped }: Selectable<EnvironmentTable>,
+  { liveId, isStopped, overruledUpTo }: Selectable<EnvironmentTable>,
   deployments: readonly DeploymentRow[],
   requests: readonly RequestRow[],
 ): Pick<EnvironmentView, "requests" | "isStopping" | "inFlight" | "startFailure" | "failedSwitches"> {
@@ -536,7 +536,11 @@ function activityOf(
   const inFlight = deployments
     .filter(({ status, liveAt }) => UNDER_WAY.includes(status) && liveAt === null)
     .filter(({ id }) => switches.every(({ deployment }) => deployment !== id))
-    .map(({ id, number }) => ({ id, number }));
+    .map(({ id, number }) => ({
+      id,
+      number,
+      ...(number <= overruledUpTo && { isOverruled: true as const }),
+    }));
   // A version that was live earlier keeps the failure of its last start until it starts successfully.
   const failed = deployments.filter(
     ({ status, failureCode }) => status === "stopped" && failureCode !== null,

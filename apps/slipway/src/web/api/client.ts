@@ -194,8 +194,8 @@ export class SlipwayClient {
     return this.#ask("POST", path`/v1/uploads/${upload}/complete`);
   }
 
-  cancel(deployment: string): Promise<void> {
-    return this.#ask("POST", path`/v1/deployments/${deployment}/cancel`);
+  cancel(deployment: string, body?: Guard): Promise<void> {
+    return this.#ask("POST", path`/v1/deployments/${deployment}/cancel`, { body });
   }
 
   promote(deployment: string, body: Guard & { readonly reason?: string } = {}): Promise<Activation> {

@@ -189,7 +189,8 @@ function actionRoutes({ deployments, environments }: Product): readonly Route[] 
       summary: "Cancels an in-flight deployment, or the rollback, promotion or restart that is starting it.",
       role: "deploy",
       scope: "deployment",
-      handle: ({ params, actor }) => deployments.cancel(params.deployment, actor),
+      ...guardBody,
+      handle: ({ params, body, actor }) => deployments.cancel(params.deployment, actor, body),
     }),
     route({
       method: "POST",

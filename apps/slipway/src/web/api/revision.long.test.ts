@@ -52,6 +52,19 @@ const CHANGES: Readonly<Record<string, Change>> = {
 };
 
 describe("conditional actions", () => {
+  it("does not cancel a later request for the same deployment", async () => {
+    await using harness = await ApiHarness.open();
+    const { client, world } = harness;
+    const versions = await prepare(harness);
+    await CHANGES["a rollback in flight"](harness, versions);
+    const seen = { ifRevision: (await world.production()).revision };
+    await client.cancel(versions[1], seen);
+    client.promote(versions[1]).catch(() => undefined);
+    await until(async () => (await world.production()).requests?.[0]?.kind === "promote", "the promotion");
+    await assert.rejects(client.cancel(versions[1], seen), { code: "environment_changed" });
+    assert.equal((await world.production()).requests?.length, 1);
+  });
+
   for (const [name, change] of Object.entries(CHANGES)) {
     it(`rejects every action after ${name}, and changes nothing`, async () => {
       await using harness = await ApiHarness.open();

@@ -4,11 +4,17 @@ import { useState } from "preact/hooks";
 
 import type { DeploymentAction } from "../../../model/gate.ts";
 import type { DeploymentDetail, DeploymentView, EnvironmentView } from "../../../operations/views.ts";
-import { endingOf, performSwitch, redeployment, restart } from "../environments/actions.ts";
+import {
+  endingOf,
+  performSwitch,
+  redeployment,
+  requestCancellation,
+  restart,
+} from "../environments/actions.ts";
 import { EnvironmentProgress } from "../environments/environment-actions.tsx";
 import { useGuard, type GuardedAction } from "../environments/guard.tsx";
 import { SwitchQuestion } from "../environments/switch-question.tsx";
-import { useDeed, useEnvironment, useEnvironmentDeed } from "../frame/session.ts";
+import { useDeed, useEnvironment, useEnvironmentDeed, type Perform } from "../frame/session.ts";
 import { Doing, isBusy } from "../parts/doing.tsx";
 
 type Offer = {
@@ -75,6 +81,27 @@ export function DeploymentActions({
 
 type ActionsProps = { readonly deployment: DeploymentDetail; readonly environment: EnvironmentView };
 
+/** Promotes the deployment that is already live. */
+function keeping(perform: Perform, words: string, { deployment, environment }: ActionsProps): GuardedAction {
+  const { id, project } = deployment;
+  const place = { project, environment: environment.name };
+  return {
+    ...confirmation("promote", deployment),
+    impact: {
+      deployments: environment.held === undefined ? "held" : "released",
+      supersedes: "requests",
+      target: id,
+    },
+    run: (guard) =>
+      performSwitch(perform, words, {
+        ...place,
+        target: id,
+        send: (api) => api.promote(id, guard),
+        isDone: ({ held }) => held === undefined,
+      }),
+  };
+}
+
 function Actions({ deployment, environment }: ActionsProps): JSX.Element {
   const { id, project, actions, isLive } = deployment;
   const place = { project, environment: environment.name };
@@ -88,9 +115,15 @@ function Actions({ deployment, environment }: ActionsProps): JSX.Element {
 
   const begin = (action: DeploymentAction): void => {
     const { words } = OFFERS[action];
-    if (action === "cancel") cancellation.perform(words, (api) => api.cancel(id), endingOf(id));
+    const isRequested = environment.requests?.some((request) => request.deployment === id) === true;
+    if (action === "cancel" && isRequested) guarded.begin(requestCancellation(cancellation.perform, id));
+    else if (action === "cancel") cancellation.perform(words, (api) => api.cancel(id), endingOf(id));
     else if (action === "wake") guarded.begin(restart(shared.perform, words, place, id));
-    else if (action === "redeploy") guarded.begin(redeployment(shared.perform, place, deployment));
+    else if (action === "redeploy")
+      guarded.begin({
+        ...redeployment(shared.perform, place, deployment),
+        alwaysAsks: !isLive && environment.live !== undefined,
+      });
     else if (action === "stop")
       guarded.begin({
         ...confirmation("stop", deployment),
@@ -98,21 +131,7 @@ function Actions({ deployment, environment }: ActionsProps): JSX.Element {
         run: (guard) => own.perform(words, (api) => api.stopDeployment(id, guard), endingOf(id)),
       });
     else if (action === "promote" && isLive)
-      guarded.begin({
-        ...confirmation("promote", deployment),
-        impact: {
-          deployments: environment.held === undefined ? "held" : "released",
-          supersedes: "requests",
-          target: id,
-        },
-        run: (guard) =>
-          performSwitch(shared.perform, words, {
-            ...place,
-            target: id,
-            send: (api) => api.promote(id, guard),
-            isDone: ({ held }) => held === undefined,
-          }),
-      });
+      guarded.begin(keeping(shared.perform, words, { deployment, environment }));
     else setAsked(action);
   };
   return (

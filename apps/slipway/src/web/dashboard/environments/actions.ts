@@ -91,6 +91,17 @@ export function redeployment(
   };
 }
 
+/** Cancels the rollback, promotion or restart that is starting a deployment. */
+export function requestCancellation(perform: Perform, id: string): GuardedAction {
+  return {
+    title: "Cancel the request?",
+    yes: "Cancel request",
+    description: "Stops the version that the request is starting.",
+    impact: { deployments: "resumed" },
+    run: (guard) => perform("Cancelling the request", (api) => api.cancel(id, guard), endingOf(id)),
+  };
+}
+
 export function restart(perform: Perform, words: string, place: Place, live: string): GuardedAction {
   return {
     title: "Start the live version?",

@@ -9,13 +9,14 @@ import { ForRole } from "../frame/role.tsx";
 import { useDeed } from "../frame/session.ts";
 import { Doing, isBusy } from "../parts/doing.tsx";
 import { At } from "../parts/times.tsx";
-import { endingOf } from "./actions.ts";
+import { requestCancellation } from "./actions.ts";
+import { useGuard } from "./guard.tsx";
 
 export function Requests({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
   // The outcome is shown outside the notice, because the notice disappears when its request ends.
   const { deed, perform } = useDeed(`cancel in ${environment.id}`);
-  const cancel = (id: string): void =>
-    perform("Cancelling the request", (api) => api.cancel(id), endingOf(id));
+  const guarded = useGuard(environment);
+  const cancel = (id: string): void => guarded.begin(requestCancellation(perform, id));
   return (
     <>
       {environment.requests?.map((request) => (
@@ -26,6 +27,7 @@ export function Requests({ environment }: { readonly environment: EnvironmentVie
           onCancel={cancel}
         />
       ))}
+      {guarded.dialog}
       {deed !== undefined && <Doing deed={deed} />}
     </>
   );

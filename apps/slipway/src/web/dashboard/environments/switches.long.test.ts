@@ -174,7 +174,7 @@ describe("switching versions in the dashboard", IN_BROWSER, () => {
       await route.continue();
     });
     await press(page, "Cancel request");
-    await says(page, /Cancelling the request failed: .*cannot be cancelled/);
+    await says(page, /Cancelling the request .*environment/);
   });
 
   test("the actions work for versions that are older than the newest 50 deployments", async () => {
@@ -272,6 +272,31 @@ describe("switching versions in the dashboard", IN_BROWSER, () => {
     const page = await slowRollback();
     await press(page, "Cancel request");
     await says(page, "Rolling back to #2 was cancelled. The live version is #3.");
+  });
+
+  test("Cancel request names the deployment that can go live afterward", async () => {
+    await upload();
+    const page = await slowRollback();
+    await press(page, "Cancel request");
+    await page.getByRole("dialog").getByText("Deployment #4 is in flight. After the cancellation").waitFor();
+    await press(page.getByRole("dialog"), "Cancel request");
+    await says(page, "Rolling back to #2 was cancelled. The live version is #3.");
+  });
+
+  test("Lift hold does not promise to release a deployment that a stop holds", async () => {
+    await upload();
+    await api.rollBack({ project });
+    await api.stop({ project });
+    await api.wake({ project });
+    const page = await harness.open(`/projects/${project}`);
+    await press(page, "Lift hold");
+    await page.getByRole("dialog").getByText("An earlier stop or promotion holds it").waitFor();
+  });
+
+  test("Redeploy asks before it replaces the live version with other code", async () => {
+    const page = await harness.open(`/deployments/${versions[0]}`);
+    await press(page, "Redeploy");
+    await page.getByRole("dialog", { name: "Redeploy #1?" }).waitFor();
   });
 
   test("Enter in the version list confirms a rollback", async () => {

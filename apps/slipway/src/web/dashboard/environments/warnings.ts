@@ -13,9 +13,12 @@ export type Impact = {
 
 const CONSEQUENCES = {
   superseded: "The redeployment supersedes it, even if it has newer code.",
-  held: "It will be held, and goes live only if you promote it.",
+  held: "It will be held, and goes live only if you promote it. If this action fails or is cancelled, no hold applies.",
+  resumed: "After the cancellation, it can go live automatically.",
   released: "Without the hold, it can go live automatically.",
 };
+
+const OVERRULED = "An earlier stop or promotion holds it, so it goes live only if you promote it.";
 
 export function warningsOf(environment: EnvironmentView, impact: Impact): readonly string[] {
   const { inFlight = [], requests = [], isStopping = false, held } = environment;
@@ -31,9 +34,13 @@ export function warningsOf(environment: EnvironmentView, impact: Impact): readon
   if (supersedes !== undefined && isStopping)
     warnings.push("A stop is in flight. This action supersedes it.");
   if (deployments !== undefined) {
-    const upTo = deployments === "released" ? (held?.upTo ?? 0) : Infinity;
-    for (const { number } of inFlight.filter((each) => each.number <= upTo))
-      warnings.push(`Deployment #${number} is in flight. ${CONSEQUENCES[deployments]}`);
+    for (const { number, isOverruled = false } of inFlight) {
+      const isHeld = number <= (held?.upTo ?? 0);
+      const isAffected =
+        deployments === "released" ? isHeld : deployments !== "resumed" || !(isHeld || isOverruled);
+      const consequence = isOverruled && deployments !== "superseded" ? OVERRULED : CONSEQUENCES[deployments];
+      if (isAffected) warnings.push(`Deployment #${number} is in flight. ${consequence}`);
+    }
   }
   return warnings;
 }
