@@ -9,7 +9,7 @@ import { APICallError, Output, stepCountIs, tool } from "ai";
 import { z } from "zod";
 
 import { durable, stepOf, type DurableOptions } from "./index.ts";
-import { hang, scriptedModel, toolCall } from "./testing/scripted-model.ts";
+import { finish, hang, scriptedModel, toolCall } from "./testing/scripted-model.ts";
 
 const inputSchema = z.object({});
 
@@ -156,6 +156,14 @@ for (const method of ["generateText", "streamText"] as const) {
         return answer;
       });
       assert.equal(await run.handle.attach(), "other");
+    });
+
+    it("retries a response that is incomplete or has failed, but not one that reached a limit", async () => {
+      const reasons = ["interrupted", "error", ...(method === "streamText" ? ["other"] : [])];
+      const failed = reasons.map((reason) => ["partial", finish(reason)]);
+      await using run = await start(text({ model: scriptedModel(...failed, ["long", finish("length")]) }));
+      await run.engine.advance("1m");
+      assert.equal(await run.handle.attach(), "long");
     });
 
     it("pauses if a setting depends on unrecorded time", async () => {

@@ -10,6 +10,7 @@ export type ModelPart =
 /** Returns the response without the request and the raw body. */
 export async function generate(model: Model, params: ModelParams): Promise<ModelResult> {
   const { request: _request, response, ...result } = await model.doGenerate(params);
+  checkFinished(result.finishReason.unified);
   const { body: _body, headers: _headers, ...metadata } = response ?? {};
   return { ...result, response: { ...metadata, timestamp: metadata.timestamp ?? new Date() } };
 }
@@ -30,12 +31,20 @@ export async function stream(
   };
   const response = await model.doStream(params);
   await response.stream.pipeTo(new WritableStream({ write }), { signal });
-  if (!parts.some(({ type }) => type === "finish"))
-    throw new Error("the response ended before it was complete");
+  const reason = parts.findLast((part) => part.type === "finish")?.finishReason;
+  // Older provider packages report "other" without a raw reason if the provider's finish event never arrives.
+  const isMissing = reason === undefined || (reason.unified === "other" && reason.raw === undefined);
+  checkFinished(isMissing ? "interrupted" : reason.unified);
   // Without a recorded timestamp, the AI SDK reads the clock in every replay.
   if (!parts.some((part) => part.type === "response-metadata" && part.timestamp !== undefined))
     parts.splice(-1, 0, { type: "response-metadata", timestamp: new Date() });
   return parts;
+}
+
+/** The reasons "length" and "content-filter" are results, because a retry would reach the same limit. */
+function checkFinished(reason: ModelResult["finishReason"]["unified"]): void {
+  if (reason === "interrupted") throw new Error("the response ended before it was complete");
+  if (reason === "error") throw new Error("the model stopped because of an error");
 }
 
 /** Joins consecutive deltas, so that the size of a recorded response does not depend on its number of tokens. */

@@ -1,7 +1,7 @@
 /** A mock model whose responses a test writes as lists. */
 import { MockLanguageModelV4 } from "ai/test";
 
-import type { ModelParams, ModelPart } from "../model-call.ts";
+import type { ModelParams, ModelPart, ModelResult } from "../model-call.ts";
 
 /** A string is a token. A function is awaited, and can throw. */
 export type Piece = string | ModelPart | ((signal: AbortSignal) => unknown);
@@ -13,6 +13,10 @@ const USAGE = {
 
 export function toolCall(toolName: string, input: object = {}, toolCallId = toolName): ModelPart {
   return { type: "tool-call", toolCallId, toolName, input: JSON.stringify(input) };
+}
+
+export function finish(unified: ModelResult["finishReason"]["unified"], raw?: string): ModelPart {
+  return { type: "finish", usage: USAGE, finishReason: { unified, raw } };
 }
 
 /** Never completes, and rejects when the signal aborts. */
@@ -34,7 +38,7 @@ export function scriptedModel(...responses: ReadonlyArray<readonly Piece[]>): Mo
       const parts = await Array.fromAsync(next(params));
       const text = parts.map((part) => (part.type === "text-delta" ? part.delta : "")).join("");
       const content = [{ type: "text", text }, ...parts.filter(({ type }) => type === "tool-call")];
-      const { finishReason } = parts.at(-1);
+      const { finishReason } = parts.find(({ type }) => type === "finish");
       return { content, finishReason, usage: USAGE, warnings: [], request: { body: params.prompt } };
     },
   });
@@ -48,6 +52,7 @@ async function* partsOf(pieces: readonly Piece[], signal: AbortSignal): AsyncGen
     else yield typeof piece === "string" ? { type: "text-delta", id: "t", delta: piece } : piece;
   }
   if (hasText) yield { type: "text-end", id: "t" };
+  if (pieces.some((piece) => typeof piece === "object" && piece.type === "finish")) return;
   const hasCalls = pieces.some((piece) => typeof piece === "object" && piece.type === "tool-call");
   yield {
     type: "finish",
