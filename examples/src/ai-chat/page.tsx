@@ -41,6 +41,7 @@ function Chat({ id, stored }: { readonly id: string; readonly stored: UIMessage[
         </article>
       ))}
       {error !== undefined && <p role="alert">{error.message}</p>}
+      {error !== undefined && <button onClick={() => void sendMessage()}>Retry</button>}
       <form action={(form) => void sendMessage({ text: form.get("text") as string })}>
         <input name="text" aria-label="Message" placeholder="Count to 100, or ask for a refund" required />
         <button disabled={isBusy}>Send</button>

@@ -126,6 +126,57 @@ for (const options of [{}, { replay: "always" }] as const) {
       assert.deepEqual(runs, ["look", "a"]);
     });
 
+    it("retries a failed answer after its completed tools, with and without a reload", async () => {
+      const runs: string[] = [];
+      const rejected = ["Lost", { type: "error", error: { statusCode: 400 } }] as const;
+      const model = scriptedModel(rejected, [toolCall("pay")], rejected, [toolCall("refund")], rejected, [
+        "Done.",
+      ]);
+      const tools = { pay: counted(runs), refund: counted(runs) };
+      await using harness = await ChatHarness.open(
+        { model, tools, toolApproval: { refund: "user-approval" } },
+        options,
+      );
+      const tab = await harness.tab();
+      await tab.sendMessage({ text: "Hi" });
+      await tab.sendMessage();
+      assert.deepEqual([tab.error.message, runs], ["The answer failed.", ["pay"]]);
+      await tab.sendMessage();
+      const stale = await harness.tab();
+      await tab.decide("refund", true);
+      await until(() => tab.status === "error");
+      assert.equal(tab.error.message, "The answer failed.");
+      await stale.decide("refund", false);
+      await until(() => stale.status === "error");
+      assert.match(stale.error.message, /Reload the chat/);
+      const reloaded = await harness.tab();
+      await reloaded.sendMessage();
+      await keeps(harness, reloaded, ["Hi", "[pay output-available]|[refund output-available]|Done."]);
+      await reloaded.sendMessage();
+      assert.match(reloaded.error.message, /Reload the chat/);
+      assert.deepEqual([runs, model.doStreamCalls.length], [["pay", "refund"], 6]);
+    });
+
+    it("retries a stopped answer, and replaces only the text of the interrupted model call", async () => {
+      const runs: string[] = [];
+      const gate = Promise.withResolvers<void>();
+      const model = scriptedModel([toolCall("pay")], ["So far", hang], ["Paid", () => gate.promise, "."]);
+      await using harness = await ChatHarness.open({ model, tools: { pay: counted(runs) } }, options);
+      const tab = await harness.tab();
+      const sent = tab.sendMessage({ text: "Hi" });
+      await shows(tab, ["Hi", "[pay output-available]|So far"], "streaming");
+      await tab.holdfast.stop("c1");
+      await sent;
+      void tab.sendMessage();
+      await shows(tab, ["Hi", "[pay output-available]|Paid"], "streaming");
+      const reloaded = await harness.tab();
+      void reloaded.resumeStream();
+      await shows(reloaded, tab.shown, "streaming");
+      gate.resolve();
+      for (const each of [tab, reloaded]) await keeps(harness, each, ["Hi", "[pay output-available]|Paid."]);
+      assert.deepEqual([runs, model.doStreamCalls[2].prompt.at(-1).role], [["pay"], "tool"]);
+    });
+
     it("stops a model call, and keeps its text", async () => {
       const model = scriptedModel(["So ", "far", hang], ["Next."]);
       await using harness = await ChatHarness.open({ model }, options);

@@ -16,6 +16,7 @@ import { DurableCall, type Settings, type StepsOptions } from "./durable.ts";
 import { entriesFor, messagesOf, missingEntries } from "./history.ts";
 import { libraryError } from "./provider-error.ts";
 import { readHistory, readPage } from "./read-history.ts";
+import { retryOf, type Unfinished } from "./retry.ts";
 import { readSubmission } from "./validate.ts";
 import { streamName, type Latest, type Submission } from "./wire.ts";
 
@@ -45,6 +46,7 @@ type Open = { readonly invocationId: string; readonly index: number };
 
 const HISTORY = "messages";
 const OPEN = "open";
+const UNFINISHED = "unfinished";
 /** A retained journal would keep a copy of the messages for every page load. */
 const READ = { journalRetention: "0s" } as const;
 
@@ -74,7 +76,8 @@ export function chat(
       const version = await history.length();
       const open = await ctx.state.get<Open>(OPEN);
       const [message] = await history.read({ from: open?.index ?? Math.max(0, version - 1), limit: 1 });
-      return { invocationId: open?.invocationId, message, version };
+      const isUnfinished = (await ctx.state.get<Unfinished>(UNFINISHED))?.version === version;
+      return { invocationId: open?.invocationId, message, version, isUnfinished };
     }),
     stop: shared({}, async (ctx: SharedContext, invocationId?: string) => {
       const id = invocationId ?? (await ctx.state.get<Open>(OPEN))?.invocationId;
@@ -93,20 +96,27 @@ async function answer(
   const stream = streamName(name, ctx.key);
   const history = ctx.state.list<UIMessage>(HISTORY);
   const entries = await readHistory(history);
+  const retry = retryOf(submission, entries, await ctx.state.get<Unfinished>(UNFINISHED));
   let added: UIMessage[];
   try {
-    added = entriesFor(submission, entries);
+    if (retry === undefined) added = entriesFor(submission, entries);
+    else added = retry.isShortened ? [retry.message] : [];
   } catch (error) {
     if (error instanceof TerminalError) ctx.stream(stream).write({ type: "error", errorText: error.message });
     throw error;
   }
   history.append(...added);
+  ctx.state.clear(UNFINISHED);
+  if (retry?.isShortened === true) ctx.stream(stream).write({ type: "reset-step" });
   ctx.state.set(OPEN, { invocationId: ctx.invocationId, index: entries.push(...added) - 1 } satisfies Open);
   const messages = messagesOf(entries);
-  const continued = submission.type === "respond" ? messages.at(-1) : undefined;
+  const continued = submission.type === "respond" ? (retry?.message ?? messages.at(-1)) : undefined;
   const base: UIMessage = continued ?? { id: ctx.uuid(), role: "assistant", parts: [] };
   const store = (message: UIMessage | undefined): void => {
-    if (message?.parts.some(({ type }) => type !== "step-start") === true) history.append(message);
+    if (message?.parts.some(({ type }) => type !== "step-start") === true) {
+      history.append(message);
+      entries.push(message);
+    }
     ctx.state.clear(OPEN);
   };
   let writer: Answer | undefined;
@@ -124,7 +134,10 @@ async function answer(
   } catch (thrown) {
     const error = libraryError(thrown);
     // Other errors fail only the attempt, so they must leave nothing in the journal.
-    if (error instanceof TerminalError) store(await writer?.interrupt(error));
+    if (error instanceof TerminalError) {
+      store(await writer?.interrupt(error));
+      ctx.state.set(UNFINISHED, { messageId: base.id, version: entries.length } satisfies Unfinished);
+    }
     throw error;
   }
 }

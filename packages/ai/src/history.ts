@@ -5,7 +5,7 @@
 import { TerminalError } from "@holdfast/sdk";
 import { isToolUIPart, type UIMessage } from "ai";
 
-import type { Submission, ToolResponse } from "./wire.ts";
+import { countSteps, type Submission, type ToolResponse } from "./wire.ts";
 
 type Part = UIMessage["parts"][number];
 
@@ -24,8 +24,11 @@ export function messagesOf(entries: readonly UIMessage[]): UIMessage[] {
 export function entriesFor(submission: Submission, entries: readonly UIMessage[]): UIMessage[] {
   const last = entries.at(-1);
   if (submission.type === "respond") {
-    const steps = last?.parts.filter(({ type }) => type === "step-start").length;
-    if (last?.id !== submission.messageId || steps !== submission.steps || !last.parts.some(isPending))
+    if (
+      last?.id !== submission.messageId ||
+      countSteps(last) !== submission.steps ||
+      !last.parts.some(isPending)
+    )
       throw conflict("This answer is no longer waiting for a response");
     const parts = last.parts.map((part) => (isPending(part) ? responded(part, submission.responses) : part));
     return [{ ...last, parts }];

@@ -3,7 +3,14 @@ import type { StreamEvent } from "@holdfast/protocol";
 import type { ChatRequestOptions, ChatTransport, UIMessage, UIMessageChunk } from "ai";
 
 import { chunksOf } from "./message-chunks.ts";
-import type { Action, Item, Latest, Submission, ToolResponse } from "./wire.ts";
+import {
+  countSteps,
+  type Action,
+  type Item,
+  type Latest,
+  type Submission,
+  type ToolResponse,
+} from "./wire.ts";
 
 /** Options of `HoldfastChatTransport`. */
 export interface ChatTransportOptions {
@@ -74,8 +81,12 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
 
   async reconnectToStream(caller: Caller): Promise<ReadableStream<UIMessageChunk> | null> {
     this.#submissions.delete(caller.chatId);
-    const { invocationId, message, version } = await this.#json<Latest>(caller, { type: "latest" });
+    const { invocationId, message, version, isUnfinished } = await this.#json<Latest>(caller, {
+      type: "latest",
+    });
     const stored = message?.role === "assistant" ? chunksOf(message) : [];
+    // This reason keeps `useChat` from retrying the answer automatically.
+    if (isUnfinished && stored.length > 0) stored.push({ type: "finish", finishReason: "interrupted" });
     // An answer can complete between `messages` and this request. It then comes from the history.
     const hasNews = stored.length > 0 && version !== this.#versions.get(caller.chatId);
     return invocationId !== undefined || hasNews ? this.#stream(caller, stored, invocationId) : null;
@@ -164,7 +175,7 @@ function submissionOf({ trigger, messageId, messages }: SendOptions<UIMessage>):
       ? [{ toolCallId, output, errorText }]
       : [];
   });
-  const steps = message.parts.filter(({ type }) => type === "step-start").length;
+  const steps = countSteps(message);
   // The history rejects a second response. With a fixed ID, a rejected or stopped response would block the next one.
   return { id: `respond:${randomId()}`, type: "respond", messageId: message.id, steps, responses };
 }

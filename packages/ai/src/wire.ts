@@ -18,9 +18,10 @@ export type Submission = { readonly id: string } & (
       readonly message: UIMessage;
     }
   | {
+      /** Continues an answer that is waiting for the user, has failed or was stopped. */
       readonly type: "respond";
       readonly messageId: string;
-      /** The number of model steps that the user has seen. A provider may reuse a tool call ID in a later step. */
+      /** The `countSteps` of the message that the user has seen. A provider may reuse a tool call ID in a later step. */
       readonly steps: number;
       readonly responses: readonly ToolResponse[];
     }
@@ -42,6 +43,8 @@ export interface Latest {
   readonly message?: UIMessage | undefined;
   /** The number of entries in the history. */
   readonly version: number;
+  /** True if the last answer has failed or was stopped. */
+  readonly isUnfinished: boolean;
 }
 
 /**
@@ -52,6 +55,12 @@ export type Item =
   | string
   | UIMessageChunk
   | { readonly type: "fragment"; readonly json: string; readonly isLast: boolean };
+
+/** Omits empty steps, because a page keeps the start of a failed model call and the history does not. */
+export function countSteps({ parts }: UIMessage): number {
+  return parts.filter(({ type }, index) => type !== "step-start" && parts[index - 1]?.type === "step-start")
+    .length;
+}
 
 export function streamName(service: string, chatId: string): string {
   return `${service}/${chatId}`;

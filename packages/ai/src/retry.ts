@@ -1,0 +1,43 @@
+/** Continues an answer that has failed or was stopped after its completed tool calls, so that they do not run again. */
+import { isToolUIPart, type UIMessage } from "ai";
+
+import { isOpen } from "./history.ts";
+import { countSteps, type Submission, type ToolResponse } from "./wire.ts";
+
+/** An answer that has failed or was stopped. It can be retried while the history has `version` entries. */
+export type Unfinished = { readonly messageId: string; readonly version: number };
+
+export interface Retry {
+  /** The message to continue. */
+  readonly message: UIMessage;
+  /** True if the text of the last step was removed from the message. */
+  readonly isShortened: boolean;
+}
+
+/** Returns undefined unless the submission comes from a page that shows the unfinished answer as it is stored. */
+export function retryOf(
+  submission: Submission,
+  entries: readonly UIMessage[],
+  unfinished: Unfinished | undefined,
+): Retry | undefined {
+  if (submission.type !== "respond") return undefined;
+  const { messageId: id, steps, responses } = submission;
+  if (unfinished?.messageId !== id || unfinished.version !== entries.length) return undefined;
+  const last = entries.at(-1);
+  // An answer without content is not stored.
+  const message: UIMessage = last?.id === id ? last : { id, role: "assistant", parts: [] };
+  const { parts } = message;
+  const start = parts.findLastIndex(({ type }) => type === "step-start") + 1;
+  const calls = parts.slice(start).filter(isToolUIPart);
+  const isStored = ({ toolCallId, approved, output }: ToolResponse): boolean =>
+    approved === undefined &&
+    calls.some(
+      (call) =>
+        call.toolCallId === toolCallId &&
+        JSON.stringify(call.output ?? null) === JSON.stringify(output ?? null),
+    );
+  if (countSteps(message) !== steps || parts.some(isOpen) || !responses.every(isStored)) return undefined;
+  // Some providers reject a prompt that ends with the assistant's text, so the interrupted model call starts again.
+  const isShortened = calls.length === 0 && start < parts.length;
+  return { message: isShortened ? { ...message, parts: parts.slice(0, start) } : message, isShortened };
+}
