@@ -19,7 +19,7 @@ import {
 } from "ai";
 
 import type { Observer, ToolCall } from "./durable.ts";
-import { closeTools, isOpen } from "./history.ts";
+import { closeTools } from "./history.ts";
 import type { ModelPart } from "./model-call.ts";
 import type { Item } from "./wire.ts";
 
@@ -91,6 +91,8 @@ export class Answer implements Observer {
 
   part(part: TextStreamPart<ToolSet>): void {
     if (part.type === "start-step") this.#isInModelStep = false;
+    // `interrupt` closes a cancelled call, whose outcome is unknown.
+    if (part.type === "tool-error" && part.error instanceof CancelledError) return;
     const chunk = this.#chunkOf(part);
     if (chunk === undefined) return;
     this.#chunks.push(chunk);
@@ -114,11 +116,11 @@ export class Answer implements Observer {
       this.#chunks.push({ type: "start-step" }, ...kept);
     }
     const message = await this.#message();
-    const errorText = `The answer ${isStopped ? "was stopped" : "failed"} before the tool call completed.`;
-    for (const part of message.parts)
-      if (isToolUIPart(part) && isOpen(part))
-        this.#write({ type: "tool-output-error", toolCallId: part.toolCallId, errorText });
-    return closeTools(message, errorText);
+    const closed = closeTools(message, `The answer ${isStopped ? "was stopped" : "failed"}.`);
+    for (const [index, part] of closed.parts.entries())
+      if (part !== message.parts[index] && isToolUIPart(part) && part.state === "output-error")
+        this.#write({ type: "tool-output-error", toolCallId: part.toolCallId, errorText: part.errorText });
+    return closed;
   }
 
   #partial(): Array<NonNullable<ReturnType<typeof tokenChunk>>> {

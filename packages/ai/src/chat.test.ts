@@ -206,6 +206,8 @@ for (const options of [{}, { replay: "always" }] as const) {
       assert.deepEqual([tab.status, ...signals.map(({ aborted }) => aborted)], ["ready", true, true]);
       await tab.sendMessage({ text: "Again" });
       await keeps(harness, tab, ["Hi", "Wait.|[a output-error]|[b output-error]", "Again", "Next."]);
+      for (const seen of [tab.messages, model.doStreamCalls[1].prompt])
+        assert.equal(JSON.stringify(seen).match(/was stopped. [^"]* may have taken effect/g)?.length, 2);
     });
   });
 }
@@ -336,6 +338,35 @@ describe("a chat", () => {
     await keeps(harness, tab, ["Hi", "[a output-available]|[b output-available]|Done."]);
   });
 
+  for (const isFollowed of [true, false])
+    it(`reports an unknown outcome after a kill ${isFollowed ? "with" : "without"} an open page`, async () => {
+      const runs: string[] = [];
+      const model = scriptedModel([toolCall("refund")], ["Lost", hang], ["Fine."]);
+      const tools = { refund: counted(runs) };
+      await using harness = await ChatHarness.open({
+        model,
+        tools,
+        toolApproval: { refund: "user-approval" },
+      });
+      const tab = await harness.tab();
+      await tab.sendMessage({ text: "Hi" });
+      await tab.decide("refund", true);
+      await shows(tab, ["Hi", "[refund output-available]|Lost"], "streaming");
+      if (!isFollowed) await tab.stop();
+      const latest = () => harness.engine.call(harness.chat.latest, "c1");
+      await harness.engine.handle((await latest()).invocationId).act("kill");
+      if (isFollowed) {
+        await until(async () => (await latest()).invocationId === undefined);
+        await keeps(harness, await harness.tab(), ["Hi", "[refund output-error]"]);
+      }
+      await (await harness.tab()).sendMessage({ text: "And?" });
+      assert.match(
+        JSON.stringify(model.doStreamCalls[2].prompt),
+        /was interrupted. [^"]* may have taken effect/,
+      );
+      assert.deepEqual(runs, ["refund"]);
+    });
+
   it("closes an approval that a new message supersedes", async () => {
     const runs: string[] = [];
     const model = scriptedModel([toolCall("refund")], ["Fine."]);
@@ -345,6 +376,7 @@ describe("a chat", () => {
     await tab.sendMessage({ text: "Hi" });
     await tab.sendMessage({ text: "Never mind" });
     assert.deepEqual((await harness.tab()).shown, ["Hi", "[refund output-error]", "Never mind", "Fine."]);
+    assert.match(JSON.stringify(model.doStreamCalls[1].prompt), /did not run/);
     assert.deepEqual(runs, []);
   });
 

@@ -13,7 +13,7 @@ import { convertToModelMessages, type UIMessage } from "ai";
 
 import { Answer } from "./answer.ts";
 import { DurableCall, type Settings, type StepsOptions } from "./durable.ts";
-import { entriesFor, messagesOf, missingEntries } from "./history.ts";
+import { closeTools, entriesFor, isOpen, messagesOf, missingEntries } from "./history.ts";
 import { libraryError } from "./provider-error.ts";
 import { readHistory, readPage } from "./read-history.ts";
 import { retryOf, type Unfinished } from "./retry.ts";
@@ -34,6 +34,8 @@ export interface ChatDefinition extends Servable {
   readonly answer: HandlerRef<[chatId: string, submission: Submission], void>;
   /** Stores the user's message without answering it, unless the history already has that message. */
   readonly store: HandlerRef<[chatId: string, submission: Submission], void>;
+  /** Closes an answer whose invocation was killed. Otherwise, it does nothing. */
+  readonly recover: HandlerRef<[chatId: string, input?: undefined], void>;
   /** Returns a page of the history's entries, starting at the given index. An empty page marks the end. */
   readonly entries: HandlerRef<[chatId: string, from: number], UIMessage[]>;
   readonly latest: HandlerRef<[chatId: string, input?: undefined], Latest>;
@@ -67,6 +69,14 @@ export function chat(
       const submission = readSubmission(input);
       const history = ctx.state.list<UIMessage>(HISTORY);
       history.append(...missingEntries(submission, await readHistory(history)));
+    },
+    recover: async (ctx: ObjectContext) => {
+      // This handler is exclusive, so an answer that is still open has no invocation.
+      if ((await ctx.state.get<Open>(OPEN)) === undefined) return;
+      const history = ctx.state.list<UIMessage>(HISTORY);
+      const [last] = await history.read({ last: 1 });
+      if (last?.parts.some(isOpen) === true) history.append(closeTools(last, "The answer was interrupted."));
+      ctx.state.clear(OPEN);
     },
     entries: shared(READ, (ctx: SharedContext, from: number) =>
       readPage(ctx.state.list<UIMessage>(HISTORY), from),

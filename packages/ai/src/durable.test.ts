@@ -110,7 +110,7 @@ for (const method of ["generateText", "streamText"] as const) {
       assert.deepEqual(runs.toSorted(), ["final", "flaky", "flaky", "flaky"]);
       assert.match(
         JSON.stringify([...model.doGenerateCalls, ...model.doStreamCalls][1].prompt),
-        /error-text/,
+        /"error-text","value":"[^"]*may have taken effect.*"error-text","value":"(TerminalError: )?final"/,
       );
     });
 

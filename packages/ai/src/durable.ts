@@ -6,6 +6,7 @@
 import {
   CancelledError,
   PauseError,
+  StepExhaustedError,
   UsageError,
   type Context,
   type RunOptions,
@@ -22,7 +23,7 @@ import {
 } from "ai";
 
 import { generate, stream, type Model, type ModelParams, type ModelPart } from "./model-call.ts";
-import { libraryError, modelError } from "./provider-error.ts";
+import { libraryError, modelError, UNKNOWN_OUTCOME } from "./provider-error.ts";
 
 export type StepOptions = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout">;
 
@@ -221,7 +222,12 @@ export class DurableCall {
         const output = await (given === false ? run() : this.#ctx.run(name, run, { ...TOOL_STEP, ...given }));
         this.#observer.afterTool?.({ type: "tool-result", ...call, output });
         return output;
-      } catch (error) {
+      } catch (thrown) {
+        // An execution that timed out or lost its connection can have completed its side effect.
+        const error =
+          thrown instanceof StepExhaustedError
+            ? new StepExhaustedError(`${UNKNOWN_OUTCOME} ${thrown.message}`, { cause: thrown.cause })
+            : thrown;
         if (error instanceof CancelledError || error instanceof PauseError) this.#fatal ??= error;
         else this.#observer.afterTool?.({ type: "tool-error", ...call, error });
         throw error;

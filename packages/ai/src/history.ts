@@ -5,6 +5,7 @@
 import { TerminalError } from "@holdfast/sdk";
 import { isToolUIPart, type UIMessage } from "ai";
 
+import { UNKNOWN_OUTCOME } from "./provider-error.ts";
 import { countSteps, type Submission, type ToolResponse } from "./wire.ts";
 
 type Part = UIMessage["parts"][number];
@@ -40,7 +41,7 @@ export function entriesFor(submission: Submission, entries: readonly UIMessage[]
     throw conflict("This message has already been submitted");
   // Providers reject a prompt that has a tool call without a result.
   if (last === undefined || !last.parts.some(isOpen)) return [message];
-  return [closeTools(last, "The user sent another message before the tool call completed."), message];
+  return [closeTools(last, "The user sent another message."), message];
 }
 
 /** Returns the entries that a submission still has to add after its answer was stopped. */
@@ -54,11 +55,16 @@ export function missingEntries(submission: Submission, entries: readonly UIMessa
   return entries.some(isStored) ? [] : entriesFor(submission, entries);
 }
 
-/** Fails the tool calls of a message that have no result. */
-export function closeTools(message: UIMessage, errorText: string): UIMessage {
+/** Fails the tool calls of a message that have no result. `cause` is a sentence that says why. */
+export function closeTools(message: UIMessage, cause: string): UIMessage {
   const close = (part: Part): Part => {
     if (!isToolUIPart(part) || !isOpen(part)) return part;
-    const { approval: _approval, ...call } = part;
+    const { approval, ...call } = part;
+    // An approved call starts immediately, so a later message is never the reason that it has no result.
+    const errorText =
+      approval?.approved === true
+        ? `The answer was interrupted. ${UNKNOWN_OUTCOME}`
+        : `${cause} ${approval === undefined ? UNKNOWN_OUTCOME : "The tool call did not run."}`;
     return { ...call, state: "output-error", errorText } as Part;
   };
   return { ...message, parts: message.parts.map(close) };

@@ -11,6 +11,9 @@ interface ProviderError {
   readonly cause?: ProviderError;
 }
 
+/** Tells the model and the user not to assume that a tool call without a result had no effect. */
+export const UNKNOWN_OUTCOME = "The outcome of the tool call is unknown, and it may have taken effect.";
+
 const RETRIED_STATUSES: ReadonlySet<number> = new Set([408, 409, 429]);
 
 /** Converts the error of a model call. The result has no `cause`, because a provider's error contains the whole prompt. */

@@ -14,7 +14,10 @@ export interface ChatClient {
     handler: HandlerRef<Args, Output>,
     ...args: never
   ): Promise<unknown>;
-  send(handler: ChatDefinition["answer"], ...args: never): Promise<{ readonly invocationId: string }>;
+  send(
+    handler: ChatDefinition["answer" | "recover"],
+    ...args: never
+  ): Promise<{ readonly invocationId: string }>;
   stream(
     name: string,
     options: { readonly invocationId: string; readonly after?: string; readonly signal: AbortSignal },
@@ -95,7 +98,7 @@ async function perform(
       return Response.json({});
     }
     default:
-      return follow(client, streamName(chat.answer.service, chatId), action);
+      return follow({ client, chat }, chatId, action);
   }
 }
 
@@ -118,10 +121,11 @@ async function readEntries(client: ChatClient, chat: ChatDefinition, chatId: str
 
 /** Responds with the stream events of one invocation. Closing the response does not affect the invocation. */
 function follow(
-  client: ChatClient,
-  name: string,
+  { client, chat }: Pick<ChatRouteOptions, "client" | "chat">,
+  chatId: string,
   { invocationId, after }: Action & { type: "follow" },
 ): Response {
+  const name = streamName(chat.answer.service, chatId);
   const closed = new AbortController();
   const options = { invocationId, signal: closed.signal, ...(after === undefined ? {} : { after }) };
   const events = client.stream(name, options)[Symbol.asyncIterator]();
@@ -135,7 +139,14 @@ function follow(
         return { done: false, value: { type: "trimmed" } };
       });
       if (next.done === true) return controller.close();
-      const { invocationId: _known, ...event } = next.value as { readonly invocationId?: string };
+      const { invocationId: _known, ...event } = next.value as {
+        readonly invocationId?: string;
+        readonly type: string;
+        readonly outcome?: string;
+      };
+      // A killed invocation cannot close its answer.
+      if (event.type === "trimmed" || (event.type === "end" && event.outcome !== "succeeded"))
+        await client.send(chat.recover, ...([chatId] as never));
       controller.enqueue(encoder.encode(`data: ${JSON.stringify(event)}\n\n`));
     },
     cancel: () => closed.abort(),
