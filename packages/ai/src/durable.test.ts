@@ -166,6 +166,39 @@ for (const method of ["generateText", "streamText"] as const) {
       assert.equal(await run.handle.attach(), "long");
     });
 
+    it("pauses if toolSteps has an unknown tool, or if a tool that is a step uses ctx", async () => {
+      for (const [toolSteps, expected] of [
+        [{ sbu: false }, /unknown tool .*sbu.*tools: sub/],
+        [{}, /toolSteps: \{ sub: false \}/],
+      ] as const) {
+        const model = scriptedModel([toolCall("sub")]);
+        await using run = await start((ctx) => {
+          const tools = { sub: tool({ inputSchema, execute: () => text({ model })(ctx) }) };
+          return text({ model, tools }, { toolSteps })(ctx);
+        });
+        await run.engine.settle();
+        const invocation = run.engine.describe(run.handle.invocationId);
+        assert.equal(invocation.status, "paused");
+        assert.match(JSON.stringify(invocation), expected);
+      }
+    });
+
+    it("records the class instances in the output of a tool as JSON", async () => {
+      class Decimal {
+        toJSON = () => "1.5";
+      }
+      class Row {
+        prices = [new Decimal()];
+        at = new Date(0);
+      }
+      const tools = { look: tool({ inputSchema, execute: () => new Row() }) };
+      const model = scriptedModel([toolCall("look")], ["ok"]);
+      await using run = await start(
+        async (ctx) => (await (await ask(ctx, { model, tools })).steps)[0].toolResults[0].output,
+      );
+      assert.deepEqual(await run.handle.attach(), { prices: ["1.5"], at: new Date(0) });
+    });
+
     it("pauses if a setting depends on unrecorded time", async () => {
       await using run = await start(text({ model: scriptedModel(), timeout: 5 }));
       await run.engine.settle();
@@ -185,4 +218,14 @@ it("writes the text of streamText to a stream, without that of a failed executio
     events.flatMap((event) => (event.type === "item" ? [event.value] : [])),
     ["a", "b"],
   );
+});
+
+it("fails a handler that awaits only consumeStream if the model call fails", async () => {
+  const model = scriptedModel([failure(400)]);
+  await using run = await start(async (ctx) =>
+    durable(ctx)
+      .streamText({ model, prompt: "?", onError() {} })
+      .consumeStream(),
+  );
+  await assert.rejects(run.handle.attach(), { code: "model-rejected" });
 });

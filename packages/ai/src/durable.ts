@@ -5,6 +5,7 @@
  */
 import {
   CancelledError,
+  NestedOperationError,
   PauseError,
   StepExhaustedError,
   UsageError,
@@ -24,6 +25,7 @@ import {
 
 import { generate, stream, type Model, type ModelParams, type ModelPart } from "./model-call.ts";
 import { libraryError, modelError, UNKNOWN_OUTCOME } from "./provider-error.ts";
+import { storable } from "./tool-output.ts";
 
 export type StepOptions = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout">;
 
@@ -135,10 +137,24 @@ export class DurableCall {
       this.#observer.part?.(part);
       controller.enqueue(part);
     };
-    return streamText({
+    const result = streamText({
       ...this.#settings(settings),
       experimental_transform: () => new TransformStream({ transform }),
     });
+    const consume = result.consumeStream.bind(result);
+    // The AI SDK's version resolves after an error, so a handler that awaits nothing else would succeed.
+    result.consumeStream = (options) => {
+      const errors: unknown[] = [];
+      const consumed = Promise.resolve(consume({ onError: (error) => void errors.push(error) })).then(() => {
+        if (errors.length === 0) return;
+        options?.onError?.(errors[0]);
+        throw errors[0];
+      });
+      // Callers often do not await this promise, and an unhandled rejection would end the process.
+      consumed.catch(() => {});
+      return consumed;
+    };
+    return result;
   }
 
   #settings(settings: Settings): Settings {
@@ -146,6 +162,13 @@ export class DurableCall {
       if (Reflect.get(settings, name) !== undefined)
         throw new UsageError(`The AI SDK setting ${name} cannot be replayed. ${advice}.`);
     const { model, tools, prepareStep, output } = settings;
+    // A call without tools can share its options with a call that has tools.
+    if (tools !== undefined)
+      for (const name of Object.keys(this.#options.toolSteps ?? {}))
+        if (!Object.hasOwn(tools, name))
+          throw new UsageError(
+            `toolSteps has the unknown tool "${name}". Use a name from tools: ${Object.keys(tools).join(", ")}.`,
+          );
     const prefix = this.#ctx.uuid();
     let ids = 0;
     const result = { ...settings, model: this.#model(model), maxRetries: 0 };
@@ -211,10 +234,19 @@ export class DurableCall {
     const durably = async (input: unknown, options: Parameters<typeof execute>[1]): Promise<unknown> => {
       if (this.#fatal !== undefined) throw this.#fatal;
       const call = { toolCallId: options.toolCallId, toolName, input };
-      const run = (step?: StepContext): Promise<unknown> => {
+      const run = async (step?: StepContext): Promise<unknown> => {
         const own = step === undefined ? options : { ...options, abortSignal: step.signal };
-        if (step !== undefined) steps.set(own, step);
-        return finalOutput(execute.call(tool, input as never, own as never));
+        const output = (): Promise<unknown> => finalOutput(execute.call(tool, input as never, own as never));
+        if (step === undefined) return output();
+        steps.set(own, step);
+        try {
+          return storable(await output());
+        } catch (error) {
+          if (!(error instanceof NestedOperationError)) throw error;
+          throw new NestedOperationError(
+            `The tool "${toolName}" runs as a step, so it cannot use ctx or durable(ctx). Set toolSteps: { ${toolName}: false } to run it as handler code.`,
+          );
+        }
       };
       this.#observer.beforeTool?.(call);
       try {
