@@ -2,12 +2,16 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
+import { object, TerminalError } from "@holdfast/sdk";
+import { createTestEngine } from "@holdfast/server/testing";
 import { until } from "@holdfast/testkit";
 import { lastAssistantMessageIsCompleteWithToolCalls, tool } from "ai";
 import { z } from "zod";
 
+import { chat, chatRoute } from "./index.ts";
 import { ChatHarness, type Tab } from "./testing/chat-harness.ts";
 import { hang, scriptedModel, toolCall } from "./testing/scripted-model.ts";
+import { HoldfastChatTransport } from "./transport.ts";
 
 const inputSchema = z.object({ order: z.number().optional() });
 
@@ -410,6 +414,25 @@ describe("a chat", () => {
 });
 
 describe("the route", () => {
+  it("ends a page load at the first permanent error", async () => {
+    const entries = () => Promise.reject(new TerminalError("internal detail", { code: "broken" }));
+    await using client = await createTestEngine({ services: [object("failing", { entries })], log() {} });
+    for (const name of ["failing", "missing"]) {
+      const route = chatRoute({
+        client,
+        chat: chat(name, { model: scriptedModel() }),
+        authorize: () => true,
+      });
+      let requests = 0;
+      const fetch = (url, init) => (requests++, route(new Request(new URL(url, "http://localhost"), init)));
+      await assert.rejects(
+        new HoldfastChatTransport({ fetch }).messages("c1"),
+        /failed with the error code [a-z-]+\.$/,
+      );
+      assert.equal(requests, 1);
+    }
+  });
+
   const submit = (message: object) => ({
     chatId: "c1",
     type: "submit",

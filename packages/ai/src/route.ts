@@ -50,13 +50,10 @@ export function chatRoute(options: ChatRouteOptions): (request: Request) => Prom
       const action = readAction(await readBody(request, bodyBytesMax));
       const isAllowed: unknown = await authorize(request, action.chatId);
       if (isAllowed !== true) throw rejection(403, "You do not have access to this chat.");
-      return await perform(options, action.chatId, action);
+      return await perform(options, action.chatId, action).catch(rejectPermanent);
     } catch (error) {
       if (error instanceof TerminalError) return new Response(error.message, { status: error.status });
-      if (codeOf(error) !== "idempotency-conflict") throw error;
-      return new Response("A different version of this request was already submitted. Reload the chat.", {
-        status: 409,
-      });
+      throw error;
     }
   };
 }
@@ -176,6 +173,21 @@ async function readBody(request: Request, bytesMax: number): Promise<unknown> {
   } catch {
     throw rejection(400, "The request is not valid JSON.");
   }
+}
+
+/** The transport retries a 5xx status, so an error that a retry would repeat gets a 4xx status. Only its code reaches the page. */
+function rejectPermanent(error: unknown): never {
+  const code = codeOf(error);
+  if (code === "idempotency-conflict")
+    throw rejection(409, "A different version of this request was already submitted. Reload the chat.");
+  const { status = 500, errorName } = Object(error) as {
+    readonly status?: number;
+    readonly errorName?: string;
+  };
+  const hasHandlerFailed = errorName !== undefined;
+  if (hasHandlerFailed || (status >= 400 && status < 500 && status !== 408 && status !== 429))
+    throw rejection(424, `The chat request failed with the error code ${String(code)}.`);
+  throw error;
 }
 
 function rejection(status: number, message: string): TerminalError {
