@@ -15,6 +15,13 @@ test("every invocation action has a phrase", () => {
   for (const action of ACTION_NAMES) assert.notEqual(auditActionText(action), action);
 });
 
+test("every Kafka action has a phrase", () => {
+  for (const verb of ["create", "update", "delete"])
+    assert.equal(auditActionText(`${verb} Kafka cluster`), `${verb}d the Kafka cluster`);
+  for (const verb of ["create", "delete"])
+    assert.equal(auditActionText(`${verb} subscription`), `${verb}d the subscription`);
+});
+
 test("an unknown action is shown unchanged", () => {
   assert.equal(auditActionText("archive logs"), "archive logs");
 });

@@ -9,8 +9,12 @@ const PHRASES: ReadonlyMap<string, string> = new Map([
   ["clear state", "cleared the state of"],
   ["complete-step", "set a step result for"],
   ["configure service", "configured the service"],
+  ["create Kafka cluster", "created the Kafka cluster"],
   ["create schedule", "created the schedule"],
+  ["create subscription", "created the subscription"],
+  ["delete Kafka cluster", "deleted the Kafka cluster"],
   ["delete schedule", "deleted the schedule"],
+  ["delete subscription", "deleted the subscription"],
   ["export journals", "exported the journals of"],
   ["hand over", "handed over leadership from"],
   ["kill", "killed"],
@@ -44,6 +48,7 @@ const PHRASES: ReadonlyMap<string, string> = new Map([
   ["test alerts", "sent a test alert to"],
   ["unacknowledge incident", "removed the acknowledgement of the incident"],
   ["unreadable", "wrote the unreadable entry"],
+  ["update Kafka cluster", "updated the Kafka cluster"],
   ["update schedule", "updated the schedule"],
 ]);
 
