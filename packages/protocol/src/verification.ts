@@ -20,7 +20,7 @@ export const VERIFIED_HEADER = "x-holdfast-verified";
 export type Verification =
   | {
       readonly ok: true;
-      /** Identifies the delivery, in up to 256 characters. Deliveries with the same ID run once. */
+      /** Identifies the delivery. Deliveries with the same ID run once. */
       readonly id?: string | undefined;
     }
   | {
@@ -30,14 +30,11 @@ export type Verification =
     };
 
 const VERIFICATION_CODE = 573;
-const ID_LENGTH_MAX = 256;
 const REASON_LENGTH_MAX = 200;
 
 /** The ID becomes part of a key, so it must not contain the separators of table keys. */
 export function isDeliveryId(id: unknown): id is string {
-  return (
-    typeof id === "string" && id !== "" && id.length <= ID_LENGTH_MAX && !/[\p{Cc}\p{Cs}\uffff]/u.test(id)
-  );
+  return typeof id === "string" && id !== "" && !/[\p{Cc}\p{Cs}\uffff]/u.test(id);
 }
 
 /** Returns only the known fields of a verifier's result, or undefined if the result is malformed. */

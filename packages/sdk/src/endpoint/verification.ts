@@ -61,7 +61,7 @@ async function run(verify: Verifier | undefined, key: string, input: InputComman
   );
   if (result !== undefined) return result;
   throw new Error(
-    "it must return { ok: true, id? } or { ok: false, reason }, where id has 1 to 256 printable characters.",
+    "it must return { ok: true, id? } or { ok: false, reason }, where id is a non-empty string of printable characters.",
   );
 }
 

@@ -20,7 +20,11 @@ export interface TimedVerifierOptions extends VerifierOptions {
 
 const TOLERANCE_MS = 5 * MINUTE;
 const MISMATCH: Verification = { ok: false, reason: "the signature does not match" };
-const STALE: Verification = { ok: false, reason: "the timestamp is outside the tolerance" };
+const STALE: Verification = {
+  ok: false,
+  reason:
+    "the timestamp is too far from the server's time. Check the clocks of the sender and the server, or increase the verifier's tolerance",
+};
 
 /**
  * Verifies the symmetric signatures of Standard Webhooks, in `webhook-*` or `svix-*` headers. Deduplicates by message ID.

@@ -3,6 +3,8 @@
  * therefore never reaches the log or a key, and an accepted delivery is never verified again.
  */
 
+import { createHash } from "node:crypto";
+
 import { hashBytes, runOf, type RecordBody, type Tables } from "@holdfast/engine";
 import {
   HoldfastError,
@@ -23,6 +25,8 @@ type InvokeRecord = Extract<RecordBody, { readonly kind: "invoke" }>;
 
 /** The keys under which a genuine delivery is recorded. */
 export type Delivery = { readonly key: string; readonly idempotencyKey: string | undefined };
+
+const ID_LENGTH_MAX = 256;
 
 export const VERIFIED: Header = [VERIFIED_HEADER, "true"];
 
@@ -85,7 +89,7 @@ export async function verifyDelivery(
   if (!verification.ok) throw new HoldfastError("signature-invalid", { reason: verification.reason });
   const name = handler.idempotencyHeader;
   const sent = name === undefined ? verification.id : headers[name];
-  const id = isDeliveryId(sent) ? sent : undefined;
+  const id = isDeliveryId(sent) ? shortened(sent) : undefined;
   if (name !== undefined && id === undefined) throw missingKeyHeader(name);
   if (handler.kind !== "run") return { key, idempotencyKey: id };
   // A provider posts to a fixed URL, so each delivery needs its own workflow key, even if it has no ID. The encoded key
@@ -93,6 +97,11 @@ export async function verifyDelivery(
   const address = { service, handler: handler.name, key, isRun: false, request: forwarded?.requestId };
   const runKey = `${encodeURIComponent(key)}:${id ?? engine.invocationIdFor(address)}`;
   return { key: runKey, idempotencyKey: undefined };
+}
+
+/** The ID becomes part of a key, so a long ID is replaced by its hash. */
+function shortened(id: string): string {
+  return id.length <= ID_LENGTH_MAX ? id : `sha256-${createHash("sha256").update(id).digest("hex")}`;
 }
 
 export function missingKeyHeader(name: string): HoldfastError {

@@ -219,6 +219,22 @@ for (const [name, setup] of Object.entries({
       );
     });
 
+    it("accepts long delivery IDs, and deduplicates by the whole ID", async () => {
+      for (const path of ["/hooks/signed", "/signedFlow/long/run", "/hooks/signedNamed"]) {
+        for (const end of ["a", "b", "a"]) {
+          const headers = { "x-id": "x".repeat(256) + end };
+          const body = JSON.stringify({ id: "x".repeat(100_000) + end });
+          assert.equal((await all.post(path, signed(body, { headers }))).status, 200, path);
+        }
+        assert.equal(all.ran.splice(0).length, 2, path);
+      }
+    });
+
+    it("names the clock and the tolerance when it rejects an old timestamp", async () => {
+      const { json } = await all.post("/hooks/signed", signed("{}", { age: 600 }));
+      assert.match(json.message, /clocks .* tolerance/);
+    });
+
     it("prefers the named header to the verifier's ID", async () => {
       const statuses = [];
       for (const headers of [{ "x-id": "1" }, { "x-id": "2" }, { "x-id": "1" }, {}])
