@@ -53,10 +53,11 @@ export const AREAS: readonly Area[] = [
   },
   {
     name: "kafka",
-    minutes: 4,
+    minutes: 5,
     paths: [
       `${SERVER}kafka/`,
       `${SERVER}server/kafka.`,
+      `${SERVER}server/kafka-handover.`,
       "packages/cli/src/kafka-kills.",
       "packages/testkit/src/kafka-broker.",
       "interop/src/typescript/kafka.",

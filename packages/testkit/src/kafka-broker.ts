@@ -65,6 +65,8 @@ export type TestRecord = {
   readonly key?: string | Buffer;
   readonly value?: string | Buffer;
   readonly partition?: number;
+  /** In epoch milliseconds. */
+  readonly timestamp?: bigint;
 };
 
 type BytesProducer = Producer<Buffer, Buffer, Buffer, Buffer>;
@@ -214,10 +216,11 @@ export function messagesOf(
   topic: string,
   records: readonly TestRecord[],
 ): Parameters<BytesProducer["getSendBrokers"]>[0]["messages"] {
-  return records.map(({ key, value, partition }) => ({
+  return records.map(({ key, value, partition, timestamp }) => ({
     topic,
     ...(key === undefined ? {} : { key: Buffer.from(key) }),
     ...(value === undefined ? {} : { value: Buffer.from(value) }),
     ...(partition === undefined ? {} : { partition }),
+    ...(timestamp === undefined ? {} : { timestamp }),
   }));
 }

@@ -18,7 +18,14 @@ import { outcomeError } from "../engine/engine.ts";
 import { Backlog } from "./backlog.ts";
 import type { Consumption } from "./properties.ts";
 import { prepareRecord, TEMPORARY_CODES, type RecordLimits } from "./record-call.ts";
-import { FAILURES_KEPT, NEWEST, progressOf, type Progress, type StoredSubscription } from "./stored.ts";
+import {
+  FAILURES_KEPT,
+  NEWEST,
+  progressOf,
+  START,
+  type Progress,
+  type StoredSubscription,
+} from "./stored.ts";
 import type { KafkaRecord } from "./topic-client.ts";
 
 export type DeliveryParts = {
@@ -121,6 +128,16 @@ export class Delivery {
     const positions = places.map((place) => this.#position(place));
     const rejection = await this.#propose(KEEP, positions, signal);
     if (rejection !== undefined) throw rejection;
+  }
+
+  /** Stores that the topic does not exist. Its future records are all newer than the subscription, whatever their timestamps. */
+  async noteMissingTopic(signal: AbortSignal): Promise<void> {
+    const { start } = this.#progress;
+    const { since, final } = start.get(this.#parts.engine.tables, START) ?? {};
+    if (since === undefined) return;
+    const rejection = await this.#propose(KEEP, [start.change(START, { final })], signal);
+    if (rejection !== undefined) throw rejection;
+    await this.flush();
   }
 
   /** Stores a failure at `offset`, together with the position at which its partition continues. */

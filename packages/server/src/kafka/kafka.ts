@@ -17,17 +17,21 @@ import type { EngineAccess } from "../engine/engine-access.ts";
 import { outcomeError } from "../engine/engine.ts";
 import type { Sample } from "../metrics/sample.ts";
 import type { ConfiguredClusters } from "./configured-clusters.ts";
-import { checkCluster, checkOptions, HIDDEN, invalidKafka } from "./properties.ts";
+import { handOver, takeOver } from "./handover.ts";
+import { checkCluster, checkOptions, consumptionOf, HIDDEN, invalidKafka } from "./properties.ts";
 import { Reader } from "./reader.ts";
 import { findSink, type RecordLimits } from "./record-call.ts";
 import * as reports from "./reports.ts";
 import {
   CLUSTERS,
+  progressOf,
   removalOf,
   sinkOf,
   sourceOf,
+  START,
   storedOffsets,
   SUBSCRIPTIONS,
+  type Start,
   type StoredCluster,
 } from "./stored.ts";
 import { describeError, requireKafkaClient } from "./topic-client.ts";
@@ -149,7 +153,11 @@ export class Kafka {
     return this.#change(async () => {
       const address = this.#resolve(source, sink);
       checkOptions(options);
-      const subscription = { ...address, options: { ...options }, createdAt: this.#engine.now() };
+      const { groupId, startsAtEnd } = consumptionOf({
+        ...this.#findCluster(address.cluster)?.properties,
+        ...options,
+      });
+      const subscription = { ...address, options: { ...options }, groupId, createdAt: this.#engine.now() };
       const siblings = [...this.#running.values()].filter((each) => sourceOf(each.subscription) === source);
       const same = siblings.find((each) => sinkOf(each.subscription) === sink);
       if (same !== undefined) {
@@ -158,8 +166,7 @@ export class Kafka {
         throw conflict(`subscription ${same.id} has the same source and sink, but different options`);
       }
       // The subscriptions would overwrite each other's commits, so one could start after records that only the other has read.
-      const group = options["group.id"] ?? this.#findCluster(address.cluster)?.properties["group.id"];
-      const rival = group && siblings.find(({ reader }) => reader.properties?.["group.id"] === group);
+      const rival = groupId && siblings.find(({ reader }) => reader.properties?.["group.id"] === groupId);
       if (rival)
         throw conflict(
           `subscription ${rival.id} reads the topic with the same group.id, so set a different one`,
@@ -169,7 +176,8 @@ export class Kafka {
       // Restate's tools expect the format of a deployment ID with another prefix.
       const id = this.#engine.deploymentId().replace(/^dp_/, "sub_");
       const entry = audit({ action: "create subscription", target: id, detail: `${source} to ${sink}` });
-      await this.#store([SUBSCRIPTIONS.change(id, subscription), ...entry]);
+      const start = takeOver(this.#engine.tables, id, subscription, startsAtEnd);
+      await this.#store([SUBSCRIPTIONS.change(id, subscription), ...start, ...entry]);
       this.#startReaders();
       await this.#running.get(id)?.reader.whenPositioned();
       return this.subscription(id);
@@ -182,15 +190,15 @@ export class Kafka {
       await reader.close();
       // Proposals are applied in order, so the offsets are final and durable after this one.
       await this.#store([]);
-      const offsets = storedOffsets(this.#engine.tables, id);
-      // Commit first. After a crash, either the subscription still exists or its group has the final offsets.
-      await reader.handOver(offsets).catch((error: unknown) => {
-        const reason = `could not commit its final offsets (${offsets.join(", ")}): ${describeError(error)}`;
-        this.#settings.onWarning(`Subscription ${id} is being deleted, but ${reason}`);
-      });
+      const groupId = reader.properties === undefined ? subscription.groupId : reader.properties["group.id"];
+      const start = groupId === undefined ? undefined : await this.#finish(id, reader, groupId);
+      const handover =
+        groupId === undefined || start === undefined
+          ? []
+          : handOver(this.#engine.tables, subscription, { groupId, start, deletedAt: this.#engine.now() });
       const detail = `${sourceOf(subscription)} to ${sinkOf(subscription)}`;
       const entry = audit({ action: "delete subscription", target: id, detail });
-      await this.#store([...removalOf(this.#engine.tables, id), ...entry]);
+      await this.#store([...removalOf(this.#engine.tables, id), ...handover, ...entry]);
       this.#running.delete(id);
     });
   }
@@ -213,6 +221,22 @@ export class Kafka {
   async close(): Promise<void> {
     this.#isClosed = true;
     await Promise.all([...this.#running.values()].map(({ reader }) => reader.close()));
+  }
+
+  /** Tries to commit the final offsets of a closed reader, and returns the start for its successor. */
+  async #finish(id: string, reader: Reader, groupId: string): Promise<Start | undefined> {
+    const stored = storedOffsets(this.#engine.tables, id);
+    if (stored === undefined) return progressOf(id).start.tryGet(this.#engine.tables, START);
+    try {
+      await reader.commitFinal(groupId, stored.offsets.map(BigInt));
+      return { final: { ...stored, isCommitted: true } };
+    } catch (error) {
+      this.#settings.onWarning(
+        `Subscription ${id} is being deleted, but could not commit its final offsets (${stored.offsets.join(", ")}): ${describeError(error)}. ` +
+          "The next subscription with the same group.id continues at these offsets, and ignores the offsets of the group",
+      );
+      return { final: { ...stored, isCommitted: false } };
+    }
   }
 
   #find(id: string): reports.Running {

@@ -2,7 +2,7 @@
 
 import type { Delivery, DeliveryParts, Place } from "./delivery.ts";
 import type { Consumption } from "./properties.ts";
-import { progressOf } from "./stored.ts";
+import { progressOf, START } from "./stored.ts";
 import type { TopicClient, TopicLayout } from "./topic-client.ts";
 
 export type Session = Pick<DeliveryParts, "engine" | "subscription"> & {
@@ -23,14 +23,15 @@ export async function loadPositions(
 ): Promise<bigint[]> {
   const { engine, subscription, client, layout, delivery, signal } = session;
   const { positions } = progressOf(subscription.id);
+  if (positions.get(engine.tables, 0) === undefined)
+    await delivery.moveTo(await firstPlaces(session, consumption, isCreating), signal);
   const stored = layout.leaders.map((_, partition) => positions.get(engine.tables, partition));
-  const earliest = await client.offsets("earliest");
   // Everything in a later partition, or in a recreated topic, is newer than the subscription.
-  const first = stored[0] === undefined ? await firstOffsets(session, consumption, isCreating) : [];
+  const earliest = await client.offsets("earliest");
   const added: Place[] = [];
   const offsets: bigint[] = [];
   for (const [partition, position] of stored.entries()) {
-    const start = { topicId: layout.id, partition, offset: first[partition] ?? earliest[partition] ?? 0n };
+    const start = { topicId: layout.id, partition, offset: earliest[partition] ?? 0n };
     offsets.push(position?.topicId === layout.id ? BigInt(position.next) : start.offset);
     if (position === undefined) added.push(start);
     else if (position.topicId !== layout.id) {
@@ -44,19 +45,30 @@ export async function loadPositions(
   return offsets;
 }
 
-/** Returns the start of each partition for a new subscription. Undefined means the earliest offset. */
-async function firstOffsets(
-  { client, layout, subscription }: Session,
-  { groupId, startsAtEnd }: Consumption,
+/** Returns the start of each partition for a new subscription. An inherited place can belong to an earlier topic. */
+async function firstPlaces(
+  { engine, client, layout, subscription }: Session,
+  { groupId }: Consumption,
   isCreating: () => boolean,
-): Promise<ReadonlyArray<bigint | undefined>> {
-  const committed = groupId === undefined ? [] : await client.committed(layout);
-  const latest = startsAtEnd ? await client.offsets("latest") : [];
-  // If the topic could not be read when the subscription was created, its end at that time is found by timestamp.
-  const sinceCreation = startsAtEnd && !isCreating() ? await client.offsets(subscription.createdAt) : [];
-  return layout.leaders.map((_, partition) =>
-    [committed, sinceCreation, latest].map((offsets) => offsets[partition] ?? -1n).find((each) => each >= 0n),
-  );
+): Promise<Place[]> {
+  const { since, final } = progressOf(subscription.id).start.get(engine.tables, START) ?? {};
+  // After a failed final commit, a reset cannot be distinguished from outdated offsets or from those of another consumer.
+  const committed =
+    groupId === undefined || final?.isCommitted === false ? [] : await client.committed(layout);
+  // If any offset is known, a partition without one was added later.
+  const startsAtEnd = since !== undefined && final === undefined && !committed.some((offset) => offset >= 0n);
+  const bounds = await client.offsets(startsAtEnd ? "latest" : "earliest");
+  // If the topic's end could not be read during the request that created the subscription, it is found by timestamp.
+  const isLate = since !== subscription.createdAt || !isCreating();
+  const byTime = startsAtEnd && isLate ? await client.offsets(since) : [];
+  return layout.leaders.map((_, partition) => {
+    const [inherited, ofGroup = -1n] = [final?.offsets[partition], committed[partition]];
+    // The group's offset differs from the inherited one only if someone has changed it since the final commit.
+    if (final !== undefined && inherited !== undefined && (ofGroup < 0n || ofGroup === BigInt(inherited)))
+      return { topicId: final.topicId, partition, offset: BigInt(inherited) };
+    const offset = [ofGroup, byTime[partition] ?? -1n].find((each) => each >= 0n) ?? bounds[partition] ?? 0n;
+    return { topicId: layout.id, partition, offset };
+  });
 }
 
 /** Moves the partitions of `node` whose offsets no longer exist to the nearest offset that does, and records each gap. */

@@ -76,9 +76,7 @@ export class Reader {
    * Commits the final offsets of a closed reader, so that another consumer of its group can continue exactly there. Rejects
    * if the commit fails or takes too long. The offsets must be durable.
    */
-  async handOver(offsets: readonly bigint[]): Promise<void> {
-    const { groupId } = this.#consumption;
-    if (groupId === undefined || offsets.length === 0) return;
+  async commitFinal(groupId: string, offsets: readonly bigint[]): Promise<void> {
     const client = await this.#connect(groupId);
     try {
       if (!(await within(RESPONSE_MS, client.commit(offsets))))
@@ -126,7 +124,10 @@ export class Reader {
     let reading: Promise<void> | undefined;
     try {
       this.#closing.signal.throwIfAborted();
-      const layout = await client.layout();
+      const layout = await client.layout().catch(async (error: unknown) => {
+        if (await client.isUnknownTopic(error)) await this.delivery.noteMissingTopic(signal);
+        throw error;
+      });
       const session = { engine, subscription, client, layout, delivery: this.delivery, signal };
       const offsets = await loadPositions(session, this.#consumption, () => this.#isCreating);
       this.ends = await client.offsets("latest");

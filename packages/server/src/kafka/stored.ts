@@ -55,15 +55,36 @@ export type StoredSubscription = {
   readonly service: string;
   readonly handler: string;
   readonly options: KafkaProperties;
+  /** The `group.id` at creation, from the options or from the cluster. */
+  readonly groupId?: string | undefined;
   readonly createdAt: number;
 };
+
+/** The next offset of each partition of one topic, as decimal strings. */
+export type TopicOffsets = { readonly topicId: string; readonly offsets: readonly string[] };
+
+/** Determines where a subscription starts. It is used only until the subscription has stored its positions. */
+export type Start = {
+  /** If no offsets are known, reading starts at the topic's end at this time. Undefined means the topic's start. */
+  readonly since?: number | undefined;
+  /** Where the previous subscription of the group stopped, and whether the group accepted these offsets. */
+  readonly final?: (TopicOffsets & { readonly isCommitted: boolean }) | undefined;
+};
+
+type Handover = { readonly start: Start; readonly deletedAt: number };
 
 /** `next` is the next offset to read, as a decimal string. It is valid only for the topic with this ID. */
 type Position = { readonly topicId: string; readonly next: string };
 /** `number` counts the failures of the subscription, starting at 1. */
 export type StoredFailure = RecordFailure & { readonly number: number };
 
-const { string, number, object, record } = shape;
+const { string, number, boolean, array, object, optional, record } = shape;
+const START_SHAPE = object<Start>({
+  since: optional(number),
+  final: optional(
+    object<NonNullable<Start["final"]>>({ topicId: string, offsets: array(string), isCommitted: boolean }),
+  ),
+});
 const POSITION = object<Position>({ topicId: string, next: string });
 const FAILURE = object<StoredFailure>({
   number,
@@ -89,15 +110,26 @@ export const SUBSCRIPTIONS: DocumentSet<StoredSubscription> = new DocumentSet(
     service: string,
     handler: string,
     options: record(string),
+    groupId: optional(string),
     createdAt: number,
   }),
 );
+
+export const HANDOVERS: DocumentSet<Handover> = new DocumentSet(
+  "kafka/handover/",
+  "position of a deleted subscription",
+  object<Handover>({ start: START_SHAPE, deletedAt: number }),
+);
+
+/** The name of the only document in `Progress.start`. */
+export const START = "start";
 
 export const FAILURES_KEPT = 100;
 /** The name of the copy of the newest failure. The other names are failure numbers modulo `FAILURES_KEPT`. */
 export const NEWEST = "newest";
 
 export type Progress = {
+  readonly start: DocumentSet<Start>;
   /** By partition. */
   readonly positions: DocumentSet<Position>;
   readonly failures: DocumentSet<StoredFailure>;
@@ -110,6 +142,7 @@ const progressPrefix = (id: string): string => `kafka/progress/${id}/`;
 export function progressOf(id: string): Progress {
   const prefix = progressPrefix(id);
   return {
+    start: new DocumentSet(prefix, "Kafka start", START_SHAPE),
     positions: new DocumentSet(`${prefix}position/`, "Kafka position", POSITION),
     failures: new DocumentSet(`${prefix}failure/`, "Kafka failure", FAILURE),
     lanes: new DocumentSet(`${prefix}lane/`, "Kafka lane", object<{ id: string }>({ id: string })),
@@ -117,17 +150,17 @@ export function progressOf(id: string): Progress {
 }
 
 /** Returns the next offset of each partition of the current topic. Unreadable positions end the list. */
-export function storedOffsets(tables: Tables, id: string): bigint[] {
+export function storedOffsets(tables: Tables, id: string): TopicOffsets | undefined {
   const { positions } = progressOf(id);
-  const offsets: bigint[] = [];
+  const offsets: string[] = [];
   const first = positions.tryGet(tables, 0);
   for (
     let each = first;
     each !== undefined && each.topicId === first?.topicId;
     each = positions.tryGet(tables, offsets.length)
   )
-    offsets.push(BigInt(each.next));
-  return offsets;
+    offsets.push(each.next);
+  return first && { topicId: first.topicId, offsets };
 }
 
 /** Returns the changes that remove a subscription and all of its progress. */

@@ -97,6 +97,16 @@ export class TopicClient {
     return { id: topic.id, leaders: topic.partitions.map(({ leader }) => leader) };
   }
 
+  /** Returns true if `layout` rejected with this error because the broker reported the topic as unknown. */
+  async isUnknownTopic(error: unknown): Promise<boolean> {
+    // The client replaces the broker's error code with one that it also uses for misconfigured connections.
+    if ((error as NodeJS.ErrnoException | undefined)?.code !== "PLT_KFK_USER") return false;
+    return await this.#consumer.listApis().then(
+      () => true,
+      () => false,
+    );
+  }
+
   /** Returns an offset for each partition. For a time, it is the first offset at or after that time, or -1 if there is none. */
   async offsets(at: "earliest" | "latest" | number): Promise<readonly bigint[]> {
     const timestamp = at === "earliest" ? EARLIEST : at === "latest" ? LATEST : BigInt(at);

@@ -103,7 +103,8 @@ function show(detail: SubscriptionDetail, out: Output): void {
 }
 
 export const deleteSubscription: Command = defineCommand({
-  description: "The stored offsets are deleted too. Invocations that have started keep running.",
+  description:
+    "A new subscription with the same group.id continues at the same position. Invocations that have started keep running.",
   args: [ID],
   options: changeOptions,
   examples: [{ line: "holdfast subscriptions delete sub_1…", help: "stop reading the topic" }],

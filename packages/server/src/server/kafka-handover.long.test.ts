@@ -1,0 +1,201 @@
+/** Tests where a subscription starts, in particular after another one with the same group was deleted. */
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { after, before, describe, it } from "node:test";
+
+import { freePort, makeCertificate, TemporaryDirectory, until } from "@holdfast/testkit";
+import { KafkaBroker, lacksKafka } from "@holdfast/testkit/kafka";
+
+import { HANDOVERS_MAX } from "../kafka/handover.ts";
+import { HANDOVERS } from "../kafka/stored.ts";
+import { serveKafka } from "./testing/kafka-server.ts";
+
+const range = (count: number, from = 0) => Array.from({ length: count }, (_, index) => from + index);
+const numbered = (values: number[], key = "k") => values.map((value) => ({ key, value: String(value) }));
+
+describe("the start of a Kafka subscription", { skip: lacksKafka() }, () => {
+  const folder = new TemporaryDirectory();
+  let broker: KafkaBroker;
+
+  before(async () => {
+    const own = makeCertificate({ names: ["127.0.0.1"] });
+    writeFileSync(folder.file("broker.pem"), own.key + own.cert);
+    broker = await KafkaBroker.start({
+      listeners: { SECURE: "SSL" },
+      settings: ["ssl.keystore.type=PEM", `ssl.keystore.location=${folder.file("broker.pem")}`],
+    });
+  });
+  after(async () => {
+    await broker.stop();
+    folder[Symbol.dispose]();
+  });
+
+  const committed = async (group: string) => {
+    const groups = await broker
+      .administer((admin) => admin.listConsumerGroupOffsets({ groups: [group] }))
+      .catch(() => []);
+    return Number(groups[0]?.topics[0]?.partitions[0]?.committedOffset ?? -1);
+  };
+  const addPartition = async (name: string) => {
+    await broker.administer((admin) =>
+      admin.createPartitions({ topics: [{ name, count: 2, assignments: null }] }),
+    );
+    await broker.ends(name, 2);
+  };
+  const reset = (groupId: string, name: string, offset: bigint) =>
+    until(() =>
+      broker
+        .administer((admin) =>
+          admin.alterConsumerGroupOffsets({
+            groupId,
+            topics: [{ name, partitionOffsets: [{ partition: 0, offset }] }],
+          }),
+        )
+        .then(
+          () => true,
+          () => false,
+        ),
+    );
+  /** Returns a topic, and the means to create and delete a subscription that has a group and starts at `latest`. */
+  const prepare = async (t) => {
+    const all = await serveKafka(t);
+    const topic = await broker.createTopic();
+    const properties = { "bootstrap.servers": broker.address, "group.id": topic };
+    await all.send("POST", "/kafka-clusters", { name: "own", properties });
+    const create = () => all.subscribe(`own/${topic}`, "cart/add", {});
+    const remove = async ({ id }) =>
+      assert.equal((await all.send("DELETE", `/subscriptions/${id}`)).status, 202);
+    const setReachable = async (isReachable: boolean) => {
+      const address = isReachable ? broker.address : `127.0.0.1:${await freePort()}`;
+      await all.send("PATCH", "/kafka-clusters/own", {
+        properties: { ...properties, "bootstrap.servers": address },
+      });
+    };
+    const produce = (...values: number[]) => broker.produce(topic, numbered(values));
+    /** Creates a subscription, and returns it when it has delivered the values 1 and 2. */
+    const begin = async () => {
+      const first = await create();
+      await produce(1, 2);
+      await all.inputs(2);
+      await until(async () => (await committed(topic)) === 2);
+      return first;
+    };
+    /** Asserts all inputs once the subscription has delivered the last expected one. */
+    const expectInputs = async (...expected: number[]) => {
+      await until(() => all.calls.length >= expected.length || all.calls.at(-1)?.input === expected.at(-1));
+      assert.deepEqual(await all.inputs(0), expected);
+    };
+    return { ...all, topic, properties, create, remove, setReachable, produce, begin, expectInputs };
+  };
+
+  it("reads a partition that was added in between from its start", async (t) => {
+    const { topic, create, remove, begin, expectInputs } = await prepare(t);
+    await remove(await begin());
+    await addPartition(topic);
+    await broker.produce(topic, [{ key: "k", value: "3", partition: 1, timestamp: 1n }]);
+    await create();
+    await broker.produce(topic, [{ key: "k", value: "4", partition: 1 }]);
+    await expectInputs(1, 2, 3, 4);
+  });
+
+  it("reads a topic that was recreated in between from its start, and records a failure", async (t) => {
+    const { topic, create, remove, produce, begin, expectInputs } = await prepare(t);
+    await remove(await begin());
+    await broker.administer((admin) => admin.deleteTopics({ topics: [topic] }));
+    await broker.createTopic({ name: topic });
+    await produce(3, 4, 5);
+    const detail = await create();
+    await produce(6);
+    await expectInputs(1, 2, 3, 4, 5, 6);
+    assert.match((await detail()).failures[0].message, /recreated/);
+  });
+
+  it("continues exactly if the final commit fails, whatever offsets the group has", async (t) => {
+    const { topic, create, remove, setReachable, produce, begin, expectInputs, output } = await prepare(t);
+    const first = await begin();
+    await setReachable(false);
+    await remove(first);
+    assert.match(output(), /could not commit its final offsets \(2\)/);
+    await reset(topic, topic, 1n);
+    await produce(3);
+    await setReachable(true);
+    await create();
+    await expectInputs(1, 2, 3);
+  });
+
+  it("continues exactly if the cluster that set the group was deleted first", async (t) => {
+    const { topic, properties, send, create, remove, produce, begin, expectInputs } = await prepare(t);
+    const first = await begin();
+    await send("DELETE", "/kafka-clusters/own?force=true");
+    await remove(first);
+    await reset(topic, topic, 0n);
+    await produce(3);
+    await send("POST", "/kafka-clusters", { name: "own", properties });
+    await create();
+    await expectInputs(1, 2, 3);
+  });
+
+  it("follows a reset of the group after the final commit", async (t) => {
+    const { topic, create, remove, produce, begin, expectInputs } = await prepare(t);
+    await remove(await begin());
+    await reset(topic, topic, 1n);
+    await produce(3);
+    await create();
+    await expectInputs(1, 2, 2, 3);
+  });
+
+  it("keeps the start of a subscription that is deleted before it has reached the broker", async (t) => {
+    const { topic, create, remove, setReachable, produce, expectInputs } = await prepare(t);
+    await broker.produce(topic, [{ key: "k", value: "0", timestamp: 1n }]);
+    await setReachable(false);
+    const first = await create();
+    await produce(1);
+    await remove(first);
+    await remove(await create());
+    await setReachable(true);
+    await create();
+    await produce(2);
+    await expectInputs(1, 2);
+  });
+
+  it("reads a topic that was unknown from its start, whatever the timestamps", async (t) => {
+    const { subscribe, remove, expectInputs } = await prepare(t);
+    await remove(await subscribe("own/unknown", "cart/add", {}));
+    await broker.createTopic({ name: "unknown" });
+    await broker.produce("unknown", [{ key: "k", value: "1", timestamp: 1n }]);
+    await subscribe("own/unknown", "cart/add", {});
+    await broker.produce("unknown", numbered([2]));
+    await expectInputs(1, 2);
+  });
+
+  it("does not mistake a misconfigured connection for an unknown topic", async (t) => {
+    const { topic, properties, send, create, setReachable, produce, expectInputs } = await prepare(t);
+    await broker.produce(topic, [{ key: "k", value: "0", timestamp: 1n }]);
+    const withoutTls = { ...properties, "bootstrap.servers": broker.addressOf("SECURE") };
+    await send("PATCH", "/kafka-clusters/own", { properties: withoutTls });
+    const detail = await create();
+    await until(async () => (await detail()).lastError);
+    await setReachable(true);
+    await produce(1);
+    await expectInputs(1);
+  });
+
+  it("reads a partition from its start if the group has offsets only for other partitions", async (t) => {
+    const { topic, create, produce, expectInputs } = await prepare(t);
+    await produce(0);
+    await reset(topic, topic, 1n);
+    await addPartition(topic);
+    await broker.produce(topic, [{ key: "k", value: "1", partition: 1 }]);
+    await create();
+    await broker.produce(topic, [{ key: "k", value: "2", partition: 1 }]);
+    await expectInputs(1, 2);
+  });
+
+  it("keeps only the newest positions", async (t) => {
+    const { server, subscribe, remove, setReachable } = await prepare(t);
+    await setReachable(false);
+    for (const n of range(HANDOVERS_MAX + 1)) await remove(await subscribe(`own/t${n}`, "cart/add", {}));
+    const topics = HANDOVERS.names(server.engine.tables).map((name) => name.split("/")[1]);
+    assert.deepEqual(new Set(topics), new Set(range(HANDOVERS_MAX, 1).map((n) => `t${n}`)));
+  });
+});
