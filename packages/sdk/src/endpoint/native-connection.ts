@@ -93,6 +93,8 @@ const CREDIT_PORTION = 1 / 2;
  * engine reads before it reaches this limit.
  */
 const OPENED_UNREAD_MAX = 10_000;
+/** The output of steps waits this long for other messages, so that many streams share one write and one log append. */
+const OUTPUT_DELAY_MS = 5;
 
 export class NativeConnection {
   readonly #options: NativeConnectionOptions;
@@ -108,6 +110,7 @@ export class NativeConnection {
   /** The payload of the most recent unanswered ping. Only one is kept, so that a ping flood uses no additional memory. */
   #owedPong: Uint8Array | undefined = undefined;
   #isWriteScheduled = false;
+  #isOutputWaiting = false;
   #isHeldBack = false;
   /** The number of sessions opened since the pipe last accepted bytes. */
   #openedUnread = 0;
@@ -291,7 +294,8 @@ export class NativeConnection {
     if (message.type === MessageType.Error) this.#tellIfAtWork(session.invocationId);
     if (session.waiting.length === 0 && session.credit > 0) {
       this.#write(session, message);
-      this.#scheduleWrite();
+      if (message.type === MessageType.StepOutput) this.#scheduleOutputWrite();
+      else this.#scheduleWrite();
     } else session.waiting.push(message);
     if (session.hasEnded || session.waiting.length > 0) this.#sendWaiting(session);
   }
@@ -373,6 +377,15 @@ export class NativeConnection {
 
   #noteEnd(): void {
     if (this.#sessions.size === 0) this.#whenDrained?.();
+  }
+
+  #scheduleOutputWrite(): void {
+    if (this.#isOutputWaiting) return;
+    this.#isOutputWaiting = true;
+    this.#options.environment.trialTimers.set(OUTPUT_DELAY_MS, () => {
+      this.#isOutputWaiting = false;
+      this.#scheduleWrite();
+    });
   }
 
   #scheduleWrite(): void {
