@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
+import { HoldfastError } from "@holdfast/protocol";
 import { object, TerminalError } from "@holdfast/sdk";
 import { createTestEngine } from "@holdfast/server/testing";
 import { until } from "@holdfast/testkit";
@@ -431,6 +432,30 @@ describe("the route", () => {
       );
       assert.equal(requests, 1);
     }
+  });
+
+  it("ends an answer with an error if Holdfast rejects the request for its stream", async () => {
+    await using harness = await ChatHarness.open({ model: scriptedModel(["A"]) });
+    const { engine } = harness;
+    let reads = 0;
+    const client = {
+      call: engine.call.bind(engine),
+      send: engine.send.bind(engine),
+      async *stream() {
+        // The second read succeeds, so a transport that retries fails the test instead of looping.
+        if (++reads === 1) throw new HoldfastError("backend-required", { action: "read a stream" });
+        yield { type: "end", outcome: "succeeded" };
+      },
+    };
+    const route = chatRoute({ client, chat: harness.chat, authorize: () => true });
+    const tab = await harness.tab({}, (url, init) =>
+      route(new Request(new URL(url, "http://localhost"), init)),
+    );
+    await tab.sendMessage({ text: "Hi" });
+    assert.deepEqual(
+      [reads, tab.error?.message],
+      [1, "The chat request failed with the error code backend-required."],
+    );
   });
 
   const submit = (message: object) => ({

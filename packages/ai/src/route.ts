@@ -6,7 +6,7 @@ import type { UIMessage } from "ai";
 import type { ChatDefinition } from "./chat.ts";
 import { messagesOf } from "./history.ts";
 import { readAction } from "./validate.ts";
-import { streamName, type Action, type Submission } from "./wire.ts";
+import { streamName, type Action, type Rejected, type Submission } from "./wire.ts";
 
 /** The methods that the route uses. The result of `connect`, the embedded engine and the test engine all have them. */
 export interface ChatClient {
@@ -50,7 +50,9 @@ export function chatRoute(options: ChatRouteOptions): (request: Request) => Prom
       const action = readAction(await readBody(request, bodyBytesMax));
       const isAllowed: unknown = await authorize(request, action.chatId);
       if (isAllowed !== true) throw rejection(403, "You do not have access to this chat.");
-      return await perform(options, action.chatId, action).catch(rejectPermanent);
+      return await perform(options, action.chatId, action).catch((error: unknown) =>
+        Promise.reject(permanentRejection(error)),
+      );
     } catch (error) {
       if (error instanceof TerminalError) return new Response(error.message, { status: error.status });
       throw error;
@@ -89,7 +91,7 @@ async function perform(
       const { submission } = action;
       // Repeating the submission identifies its invocation, even a queued one, without trusting an ID from the browser.
       const invocationId = submission && (await submit(submission));
-      // The answer may not have stored the message yet. This call is queued behind it, and is durable before the cancellation.
+      // The answer may not have stored the message yet. This call is queued after it, and is durable before the cancellation.
       if (submission !== undefined) await client.send(chat.store, ...([chatId, submission] as never));
       await call(client, chat.stop, chatId, invocationId);
       return Response.json({});
@@ -127,24 +129,32 @@ function follow(
   const options = { invocationId, signal: closed.signal, ...(after === undefined ? {} : { after }) };
   const events = client.stream(name, options)[Symbol.asyncIterator]();
   const encoder = new TextEncoder();
+  const read = async (): Promise<object | undefined> => {
+    const next = await events.next().catch((error: unknown) => {
+      if (codeOf(error) !== "stream-trimmed" && codeOf(error) !== "invocation-not-found") throw error;
+      return { done: false, value: { type: "trimmed" } };
+    });
+    if (next.done === true) return undefined;
+    const { invocationId: _known, ...event } = next.value as {
+      readonly invocationId?: string;
+      readonly type: string;
+      readonly outcome?: string;
+    };
+    // A killed invocation cannot close its answer.
+    if (event.type === "trimmed" || (event.type === "end" && event.outcome !== "succeeded"))
+      await client.send(chat.recover, ...([chatId] as never));
+    return event;
+  };
   const body = new ReadableStream<Uint8Array>({
     // The comment makes servers send the headers before the first event.
     start: (controller) => controller.enqueue(encoder.encode(":\n\n")),
     async pull(controller) {
-      const next = await events.next().catch((error: unknown) => {
-        if (codeOf(error) !== "stream-trimmed" && codeOf(error) !== "invocation-not-found") throw error;
-        return { done: false, value: { type: "trimmed" } };
-      });
-      if (next.done === true) return controller.close();
-      const { invocationId: _known, ...event } = next.value as {
-        readonly invocationId?: string;
-        readonly type: string;
-        readonly outcome?: string;
-      };
-      // A killed invocation cannot close its answer.
-      if (event.type === "trimmed" || (event.type === "end" && event.outcome !== "succeeded"))
-        await client.send(chat.recover, ...([chatId] as never));
-      controller.enqueue(encoder.encode(`data: ${JSON.stringify(event)}\n\n`));
+      const event = await read().catch((error: unknown): Rejected => ({
+        type: "rejected",
+        message: permanentRejection(error).message,
+      }));
+      if (event === undefined) controller.close();
+      else controller.enqueue(encoder.encode(`data: ${JSON.stringify(event)}\n\n`));
     },
     cancel: () => closed.abort(),
   });
@@ -175,18 +185,21 @@ async function readBody(request: Request, bytesMax: number): Promise<unknown> {
   }
 }
 
-/** The transport retries a 5xx status, so an error that a retry would repeat gets a 4xx status. Only its code reaches the page. */
-function rejectPermanent(error: unknown): never {
+/**
+ * Converts an error that a retry would repeat to a rejection with a 4xx status, which the transport does not retry. Only the
+ * error's code reaches the page. Rethrows any other error.
+ */
+function permanentRejection(error: unknown): TerminalError {
   const code = codeOf(error);
   if (code === "idempotency-conflict")
-    throw rejection(409, "A different version of this request was already submitted. Reload the chat.");
+    return rejection(409, "A different version of this request was already submitted. Reload the chat.");
   const { status = 500, errorName } = Object(error) as {
     readonly status?: number;
     readonly errorName?: string;
   };
   const hasHandlerFailed = errorName !== undefined;
   if (hasHandlerFailed || (status >= 400 && status < 500 && status !== 408 && status !== 429))
-    throw rejection(424, `The chat request failed with the error code ${String(code)}.`);
+    return rejection(424, `The chat request failed with the error code ${String(code)}.`);
   throw error;
 }
 

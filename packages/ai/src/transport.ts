@@ -8,6 +8,7 @@ import {
   type Action,
   type Item,
   type Latest,
+  type Rejected,
   type Submission,
   type ToolResponse,
 } from "./wire.ts";
@@ -129,7 +130,8 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
       for await (const line of linesOf(response)) {
         progress();
         if (!line.startsWith("data: ")) continue;
-        const event = JSON.parse(line.slice("data: ".length)) as StreamEvent<Item>;
+        const event = JSON.parse(line.slice("data: ".length)) as StreamEvent<Item> | Rejected;
+        if (event.type === "rejected") throw new RejectedError(event.message);
         onEvent(event);
         if (event.type === "end" || event.type === "trimmed") return;
         after = event.id;

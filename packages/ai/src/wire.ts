@@ -35,6 +35,9 @@ export type Action =
   | { readonly type: "follow"; readonly invocationId: string; readonly after?: string | undefined }
   | { readonly type: "stop"; readonly submission?: Submission | undefined };
 
+/** Reports a permanent error in the response to "follow", whose status has already been sent. */
+export type Rejected = { readonly type: "rejected"; readonly message: string };
+
 /** The end of a chat. */
 export interface Latest {
   /** The invocation that is answering, if any. */
