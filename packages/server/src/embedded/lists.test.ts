@@ -139,6 +139,29 @@ describe("lists", () => {
     assert.deepEqual([status, lastFailure?.code, commandCount], ["paused", "journal-too-long", 5]);
   });
 
+  it("lets the cleanup of a cancelled invocation read a list beyond the journal's size limit", async () => {
+    let cleaned: number | undefined;
+    const loop = object("loop", {
+      go: async (ctx) => {
+        const items = ctx.state.list("items");
+        items.append("x".repeat(30_000));
+        for (let count = 0; count < 3; count++) await items.read();
+        try {
+          await ctx.sleep("1d");
+        } finally {
+          cleaned = (await items.read()).length;
+        }
+      },
+    });
+    const settings = { journalBytesMax: 100_000 };
+    await using engine = await createTestEngine({ services: [loop], settings, log: () => {} });
+    const handle = await engine.send(loop.go, "k");
+    await engine.settle();
+    await handle.cancel();
+    await engine.settle();
+    assert.deepEqual([rowOf(engine, handle.invocationId).status, cleaned], ["completed", 1]);
+  });
+
   it("fails a read that would not fit into one message", async () => {
     await using engine = await createTestEngine({ services: [chat] });
     for (let count = 0; count < 3; count++) await engine.call(chat.add, "k", ["x".repeat(6_000_000)]);

@@ -15,6 +15,7 @@ import {
   LISTS_PER_KEY_MAX,
 } from "../../limits.ts";
 import { setExtras, type Refusal } from "../../rules/fold.ts";
+import { limitsOf } from "../../rules/journal-limits.ts";
 import { answer } from "../../rules/journal.ts";
 import { holdList, replayBytes } from "../../rules/lists.ts";
 import { editObject } from "../../rules/locks.ts";
@@ -81,9 +82,9 @@ export function readList(
   const { fold, row } = context;
   const refusal = refuseRead(row) ?? refuseReusedId(row, command.completionId);
   if (refusal !== undefined) return refusal;
-  const { journalBytesMax } = fold.tables.settings;
-  if (replayBytes(row) > journalBytesMax) {
-    const message = `The journal and the list items that it has read have ${replayBytes(row)} bytes; the limit journalBytesMax is ${journalBytesMax}`;
+  const { settings } = fold.tables;
+  if (replayBytes(row) > limitsOf(settings, row).bytes) {
+    const message = `The journal and the list items that it has read have ${replayBytes(row)} bytes; the limit journalBytesMax is ${settings.journalBytesMax}`;
     return { code: "journal-too-long", message };
   }
   record();
