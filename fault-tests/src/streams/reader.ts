@@ -1,4 +1,4 @@
-/** Reads a stream with the client, which reconnects by itself, and keeps the items as an application would. */
+/** Reads a stream with the client, which reconnects automatically, and keeps the items as an application would. */
 import type { Client } from "@holdfast/client";
 import type { StreamEvent } from "@holdfast/protocol";
 

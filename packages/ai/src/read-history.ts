@@ -4,7 +4,7 @@ import type { UIMessage } from "ai";
 
 const PAGE_ENTRIES = 100;
 
-/** Tries a single read first, because the list cache holds only one range of a list. */
+/** Attempts a single read first, because the list cache holds only one range of a list. */
 export async function readHistory(history: ListView<UIMessage>): Promise<UIMessage[]> {
   const all = await history.read().catch(unlessTooLarge);
   if (all !== undefined) return all;

@@ -106,12 +106,12 @@ export class Kafka {
       );
       checkCluster(name, properties);
       // The new group could be that of another subscription to the same topic.
-      const heir = [...this.#running.values()].find(
+      const dependent = [...this.#running.values()].find(
         ({ subscription }) => subscription.cluster === name && subscription.options["group.id"] === undefined,
       );
-      if (heir !== undefined && properties["group.id"] !== before.properties["group.id"])
+      if (dependent !== undefined && properties["group.id"] !== before.properties["group.id"])
         throw conflict(
-          `subscription ${heir.id} uses the cluster's group.id, so delete it before you change that`,
+          `subscription ${dependent.id} uses the cluster's group.id, so delete the subscription before you change group.id`,
         );
       const cluster = { ...before, properties };
       const entry = audit({ action: "update Kafka cluster", target: name, detail: namesOf(properties) });
@@ -166,10 +166,11 @@ export class Kafka {
         throw conflict(`subscription ${same.id} has the same source and sink, but different options`);
       }
       // The subscriptions would overwrite each other's commits, so one could start after records that only the other has read.
-      const rival = groupId && siblings.find(({ reader }) => reader.properties?.["group.id"] === groupId);
-      if (rival)
+      const conflicting =
+        groupId && siblings.find(({ reader }) => reader.properties?.["group.id"] === groupId);
+      if (conflicting)
         throw conflict(
-          `subscription ${rival.id} reads the topic with the same group.id, so set a different one`,
+          `subscription ${conflicting.id} reads the topic with the same group.id, so set a different one`,
         );
       requireRoom("subscriptions", this.#running.size);
       await requireKafkaClient();
