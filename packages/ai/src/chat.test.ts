@@ -162,6 +162,26 @@ for (const options of [{}, { replay: "always" }] as const) {
       assert.deepEqual([runs, model.doStreamCalls.length], [["pay", "refund"], 6]);
     });
 
+    for (const lost of ["submit", "follow"])
+      it(`does not repeat tools when a page retries after it lost the response to "${lost}"`, async () => {
+        const runs: string[] = [];
+        const model = scriptedModel([toolCall("pay")], ["Paid."], [toolCall("pay")], ["Paid again."]);
+        await using harness = await ChatHarness.open({ model, tools: { pay: counted(runs) } }, options);
+        let hasFailed = false;
+        const tab = await harness.tab({}, async (url, init) => {
+          const response = await harness.fetch(url, init);
+          if (hasFailed || JSON.parse(init.body).type !== lost) return response;
+          hasFailed = true;
+          await response.text();
+          return new Response("The session has expired.", { status: 401 });
+        });
+        await tab.sendMessage({ text: "Hi" });
+        assert.equal(tab.error.message, "The session has expired.");
+        await tab.sendMessage();
+        await keeps(harness, tab, ["Hi", "[pay output-available]|Paid."]);
+        assert.deepEqual(runs, ["pay"]);
+      });
+
     it("retries a stopped answer, and replaces only the text of the interrupted model call", async () => {
       const runs: string[] = [];
       const gate = Promise.withResolvers<void>();

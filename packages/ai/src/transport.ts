@@ -69,7 +69,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   }
 
   async sendMessages(options: SendOptions<Message>): Promise<ReadableStream<UIMessageChunk>> {
-    const submission = submissionOf(options);
+    const submission = submissionOf(options, this.#submissions.get(options.chatId));
     this.#submissions.set(options.chatId, submission);
     const { invocationId } = await this.#json<{ invocationId: string }>(options, {
       type: "submit",
@@ -157,11 +157,17 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   }
 }
 
-/** Sends only what is new. The server has the history. */
-function submissionOf({ trigger, messageId, messages }: SendOptions<UIMessage>): Submission {
+/** Sends only what is new. The server has the history. `pending` is a submission whose answer the page has not seen end. */
+function submissionOf(
+  { trigger, messageId, messages }: SendOptions<UIMessage>,
+  pending: Submission | undefined,
+): Submission {
   const message = messages.at(-1);
   if (message === undefined) throw new Error("The chat has no message to submit.");
   if (message.role !== "assistant") {
+    // The pending answer may have run tools, so a retry follows it instead of starting another one.
+    const isRetry = trigger === "submit-message" && pending !== undefined && pending.type !== "respond";
+    if (isRetry && JSON.stringify(pending.message) === JSON.stringify(message)) return pending;
     // Without a new message, `sendMessage()` also passes the ID of the last message. Like an edit, that is a new request.
     if (trigger === "submit-message" && messageId === undefined)
       return { id: `append:${message.id}`, type: "append", message };
