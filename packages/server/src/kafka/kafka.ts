@@ -226,10 +226,12 @@ export class Kafka {
 
   /** Tries to commit the final offsets of a closed reader, and returns the start for its successor. */
   async #finish(id: string, reader: Reader, groupId: string): Promise<Start | undefined> {
-    const stored = storedOffsets(this.#engine.tables, id);
-    if (stored === undefined) return progressOf(id).start.tryGet(this.#engine.tables, START);
+    const start = progressOf(id).start.tryGet(this.#engine.tables, START);
+    const uncommitted = start?.final?.isCommitted === false ? start.final : undefined;
+    const stored = storedOffsets(this.#engine.tables, id) ?? uncommitted;
+    if (stored === undefined) return start;
     try {
-      await reader.commitFinal(groupId, stored.offsets.map(BigInt));
+      await reader.commitFinal(groupId, stored);
       return { final: { ...stored, isCommitted: true } };
     } catch (error) {
       this.#settings.onWarning(

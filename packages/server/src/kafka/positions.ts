@@ -23,8 +23,11 @@ export async function loadPositions(
 ): Promise<bigint[]> {
   const { engine, subscription, client, layout, delivery, signal } = session;
   const { positions } = progressOf(subscription.id);
-  if (positions.get(engine.tables, 0) === undefined)
-    await delivery.moveTo(await firstPlaces(session, consumption, isCreating), signal);
+  if (positions.get(engine.tables, 0) === undefined) {
+    const places = await firstPlaces(session, consumption, isCreating);
+    await delivery.moveTo(places, signal);
+    await noteChangedOffsets(session, places);
+  }
   const stored = layout.leaders.map((_, partition) => positions.get(engine.tables, partition));
   // Everything in a later partition, or in a recreated topic, is newer than the subscription.
   const earliest = await client.offsets("earliest");
@@ -69,6 +72,22 @@ async function firstPlaces(
     const offset = [ofGroup, byTime[partition] ?? -1n].find((each) => each >= 0n) ?? bounds[partition] ?? 0n;
     return { topicId: layout.id, partition, offset };
   });
+}
+
+/**
+ * Records each partition that does not start at its inherited position. The change may be unintended: after a restore, the
+ * group has the offsets that this server committed after the backup.
+ */
+async function noteChangedOffsets(session: Session, places: readonly Place[]): Promise<void> {
+  const { engine, subscription, delivery, signal } = session;
+  const { final } = progressOf(subscription.id).start.get(engine.tables, START) ?? {};
+  for (const place of places) {
+    const inherited = BigInt(final?.offsets[place.partition] ?? place.offset);
+    if (inherited === place.offset) continue;
+    const effect = place.offset > inherited ? "were skipped" : "are read again";
+    const reason = `The previous subscription stopped at this offset, but the group's offset has changed to ${place.offset}. The records in between ${effect}`;
+    await delivery.skip(inherited, place, reason, signal);
+  }
 }
 
 /** Moves the partitions of `node` whose offsets no longer exist to the nearest offset that does, and records each gap. */

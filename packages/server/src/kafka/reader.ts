@@ -12,6 +12,7 @@ import { Delivery, type DeliveryParts, type Stall } from "./delivery.ts";
 import { loadPositions, skipGaps, type Session } from "./positions.ts";
 import { consumptionOf, type Consumption } from "./properties.ts";
 import { findSink } from "./record-call.ts";
+import type { TopicOffsets } from "./stored.ts";
 import { describeError, TopicClient, type Fetched } from "./topic-client.ts";
 
 /** The minimum and maximum delay after a failed session. The delay doubles with each failure. */
@@ -76,11 +77,15 @@ export class Reader {
    * Commits the final offsets of a closed reader, so that another consumer of its group can continue exactly there. Rejects
    * if the commit fails or takes too long. The offsets must be durable.
    */
-  async commitFinal(groupId: string, offsets: readonly bigint[]): Promise<void> {
+  async commitFinal(groupId: string, { topicId, offsets }: TopicOffsets): Promise<void> {
     const client = await this.#connect(groupId);
+    const commit = async (): Promise<void> => {
+      // Kafka stores offsets by topic name, so they would skip records of the new topic.
+      if ((await client.layout()).id !== topicId) throw new Error("The topic was recreated");
+      await client.commit(offsets.map(BigInt));
+    };
     try {
-      if (!(await within(RESPONSE_MS, client.commit(offsets))))
-        throw new Error("The broker did not respond in time");
+      if (!(await within(RESPONSE_MS, commit()))) throw new Error("The broker did not respond in time");
     } finally {
       void client.close();
     }

@@ -7,6 +7,7 @@ import { freePort, makeCertificate, TemporaryDirectory, until } from "@holdfast/
 import { KafkaBroker, lacksKafka } from "@holdfast/testkit/kafka";
 
 import { HANDOVERS_MAX } from "../kafka/handover.ts";
+import { Reader } from "../kafka/reader.ts";
 import { HANDOVERS } from "../kafka/stored.ts";
 import { serveKafka } from "./testing/kafka-server.ts";
 
@@ -140,8 +141,39 @@ describe("the start of a Kafka subscription", { skip: lacksKafka() }, () => {
     await remove(await begin());
     await reset(topic, topic, 1n);
     await produce(3);
-    await create();
+    const detail = await create();
     await expectInputs(1, 2, 2, 3);
+    assert.match((await detail()).failures[0].message, /changed to 1\b.*read again/);
+  });
+
+  it("records a failure if the group's offset is ahead of the stored position", async (t) => {
+    const { topic, create, remove, produce, begin, expectInputs } = await prepare(t);
+    await remove(await begin());
+    await produce(3, 4);
+    await reset(topic, topic, 3n);
+    const detail = await create();
+    await expectInputs(1, 2, 4);
+    const [{ offset, message }] = (await detail()).failures;
+    assert.equal(offset, "2");
+    assert.match(message, /changed to 3\b.*skipped/);
+  });
+
+  it("warns again if a deletion passes on offsets that are still not committed", async (t) => {
+    const { create, remove, setReachable, begin, output } = await prepare(t);
+    const first = await begin();
+    await setReachable(false);
+    await remove(first);
+    await remove(await create());
+    assert.equal(output().match(/could not commit its final offsets \(2\)/g).length, 2);
+  });
+
+  it("does not commit the final offsets of a topic to its recreated successor", async (t) => {
+    const { server, topic, properties } = await prepare(t);
+    const subscription = { id: "sub_1", cluster: "own", topic, options: {} };
+    const reader = new Reader({ engine: server.engine, subscription }, properties, undefined);
+    await reader.close();
+    await assert.rejects(reader.commitFinal(topic, { topicId: "old", offsets: ["2"] }), /recreated/);
+    assert.equal(await committed(topic), -1);
   });
 
   it("keeps the start of a subscription that is deleted before it has reached the broker", async (t) => {
