@@ -8,6 +8,7 @@ import {
   NestedOperationError,
   PauseError,
   StepExhaustedError,
+  TerminalError,
   UsageError,
   type Context,
   type RunOptions,
@@ -23,6 +24,7 @@ import {
   type ToolSet,
 } from "ai";
 
+import { checkAtEnd, watchCallbacks } from "./callbacks.ts";
 import { generate, stream, type Model, type ModelParams, type ModelPart } from "./model-call.ts";
 import { libraryError, modelError, UNKNOWN_OUTCOME } from "./provider-error.ts";
 import { storable } from "./tool-output.ts";
@@ -111,14 +113,27 @@ export class DurableCall {
   readonly #ctx: Context;
   readonly #options: StepsOptions;
   readonly #observer: Observer;
-  /** An error that must end the call. The AI SDK catches the errors of tools and passes them to the model. */
-  #fatal: Error | undefined;
+  /** An error that must end the call. The AI SDK catches the errors of tools and callbacks, and continues. */
+  #error: Error | undefined;
+  /** True if the call is part of the cleanup after a cancellation. */
+  readonly #isCleanup: boolean;
 
   constructor(ctx: Context, options: StepsOptions, observer: Observer) {
     this.#ctx = ctx;
     this.#options = options;
     this.#observer = observer;
+    this.#isCleanup = ctx.cancelSignal.aborted;
   }
+
+  /** A cancellation ends the call even if other code, such as a telemetry integration, has caught it. */
+  get #fatal(): Error | undefined {
+    const { aborted, reason } = this.#ctx.cancelSignal as { aborted: boolean; reason: Error };
+    return this.#error ?? (aborted && !this.#isCleanup ? reason : undefined);
+  }
+
+  readonly #report = (error: unknown): void => {
+    this.#error ??= error instanceof Error ? (libraryError(error) as Error) : new Error(String(error));
+  };
 
   async generateText(settings: Settings): Promise<unknown> {
     const result = await generateText(this.#settings(settings) as never).catch((error: unknown) =>
@@ -134,13 +149,20 @@ export class DurableCall {
     const transform = (part: Part, controller: TransformStreamDefaultController<Part>): void => {
       if (part.type === "error") throw this.#fatal ?? libraryError(part.error);
       if (part.type === "finish" && this.#fatal !== undefined) throw this.#fatal;
-      this.#observer.part?.(part);
+      // An error that fails only the attempt must not be recorded as the result of a tool.
+      const isRetried =
+        part.type === "tool-error" && part.error === this.#error && !(part.error instanceof TerminalError);
+      if (!isRetried) this.#observer.part?.(part);
       controller.enqueue(part);
     };
     const result = streamText({
       ...this.#settings(settings),
       experimental_transform: () => new TransformStream({ transform }),
     });
+    if ((settings.onEnd ?? settings.onFinish) !== undefined)
+      checkAtEnd(result, () => {
+        if (this.#fatal !== undefined) throw this.#fatal;
+      });
     const consume = result.consumeStream.bind(result);
     // The AI SDK's version resolves after an error, so a handler that awaits nothing else would succeed.
     result.consumeStream = (options) => {
@@ -171,11 +193,14 @@ export class DurableCall {
           );
     const prefix = this.#ctx.uuid();
     let ids = 0;
-    const result = { ...settings, model: this.#model(model), maxRetries: 0 };
+    const result = { ...watchCallbacks(settings, this.#report), model: this.#model(model), maxRetries: 0 };
     result._internal = { generateId: () => `${prefix}-${ids++}` };
     if (tools !== undefined)
       result.tools = Object.fromEntries(
-        Object.entries(tools).map(([name, tool]) => [name, this.#tool(name, tool)]),
+        Object.entries(tools).map(([name, tool]) => [
+          name,
+          this.#tool(name, watchCallbacks(tool, this.#report)),
+        ]),
       );
     if (prepareStep !== undefined)
       result.prepareStep = async (input) => {
@@ -260,7 +285,7 @@ export class DurableCall {
           thrown instanceof StepExhaustedError
             ? new StepExhaustedError(`${UNKNOWN_OUTCOME} ${thrown.message}`, { cause: thrown.cause })
             : thrown;
-        if (error instanceof CancelledError || error instanceof PauseError) this.#fatal ??= error;
+        if (error instanceof CancelledError || error instanceof PauseError) this.#report(error);
         else this.#observer.afterTool?.({ type: "tool-error", ...call, error });
         throw error;
       }
