@@ -7,10 +7,9 @@
  * Other chunks are journal commands, so their order must not depend on how the AI SDK's streams interleave. They wait in
  * `#pending` until a step starts or settles.
  */
-import { CancelledError, type Context, type StepContext, type StreamWriter } from "@holdfast/sdk";
+import { CancelledError, type Context, type List, type StepContext, type StreamWriter } from "@holdfast/sdk";
 import {
   isToolUIPart,
-  readUIMessageStream,
   toUIMessageChunk,
   type TextStreamPart,
   type ToolSet,
@@ -18,8 +17,10 @@ import {
   type UIMessageChunk,
 } from "ai";
 
+import { applyChunks } from "./apply-chunks.ts";
 import type { Observer, ToolCall } from "./durable.ts";
 import { closeTools } from "./history.ts";
+import { shrink } from "./message-size.ts";
 import type { ModelPart } from "./model-call.ts";
 import type { Item } from "./wire.ts";
 
@@ -28,6 +29,7 @@ const FRAGMENT_LENGTH = 128 * 1024;
 const TOKEN = /^(text|reasoning)-(start|delta|end)$/;
 /** The chunks that are written when a model step starts or while it runs. */
 const WRITTEN_EARLY = /^(start|start-step|(text|reasoning|tool-input)-(start|delta|end))$/;
+const TOOL_CALL = /^tool-(input-(available|error)|output-|approval-)/;
 
 export class Answer implements Observer {
   readonly #ctx: Context;
@@ -37,13 +39,18 @@ export class Answer implements Observer {
   readonly #base: UIMessage;
   readonly #chunks: UIMessageChunk[] = [];
   #pending: UIMessageChunk[] = [];
-  /** The type and call ID of the chunks that `beforeTool` and `afterTool` have written since the last model step. */
-  readonly #written = new Set<string>();
+  /** The chunks that `beforeTool` and `afterTool` have written since the last model step, by type and call ID. */
+  readonly #written = new Map<string, UIMessageChunk>();
+  /** Records the tool calls, in case this invocation cannot store its message. */
+  readonly #calls: List<UIMessageChunk>;
+  /** True until `#calls` has the start of the current step. */
+  #isStepNew = false;
   #hasCalledModel = false;
   #isInModelStep = false;
   #execution: { readonly signal: AbortSignal; readonly parts: readonly ModelPart[] } | undefined;
 
-  constructor(ctx: Context, stream: string, tools: ToolSet, base: UIMessage) {
+  constructor(ctx: Context, stream: string, tools: ToolSet, base: UIMessage, calls: List<UIMessageChunk>) {
+    this.#calls = calls;
     this.#ctx = ctx;
     this.#stream = stream;
     this.#tools = tools;
@@ -55,7 +62,7 @@ export class Answer implements Observer {
     this.#flush();
     this.#written.clear();
     this.#write({ type: "start-step" });
-    this.#hasCalledModel = this.#isInModelStep = true;
+    this.#hasCalledModel = this.#isInModelStep = this.#isStepNew = true;
     this.#execution = undefined;
   }
 
@@ -93,7 +100,30 @@ export class Answer implements Observer {
     if (part.type === "start-step") this.#isInModelStep = false;
     // `interrupt` closes a cancelled call, whose outcome is unknown.
     if (part.type === "tool-error" && part.error instanceof CancelledError) return;
-    const chunk = this.#chunkOf(part);
+    if (part.type === "finish-step" && part.finishReason !== "stop" && part.finishReason !== "tool-calls")
+      this.#closeSkippedCalls(part.finishReason);
+    this.#add(this.#chunkOf(part));
+  }
+
+  /** The AI SDK does not run the tool calls of a response that has ended early. */
+  #closeSkippedCalls(reason: string): void {
+    const chunks = this.#stepChunks();
+    const errorText = `The response ended with the finish reason "${reason}". The tool call did not run.`;
+    for (const chunk of chunks) {
+      if (chunk.type !== "tool-input-available" || chunk.providerExecuted === true) continue;
+      const { toolCallId, toolName } = chunk;
+      const isLast =
+        chunks.findLast((each) => "toolCallId" in each && each.toolCallId === toolCallId) === chunk;
+      if (isLast && this.#tools[toolName]?.execute !== undefined)
+        this.#add({ type: "tool-output-error", toolCallId, errorText });
+    }
+  }
+
+  #stepChunks(): UIMessageChunk[] {
+    return this.#chunks.slice(this.#chunks.findLastIndex(({ type }) => type === "start-step") + 1);
+  }
+
+  #add(chunk: UIMessageChunk | undefined): void {
     if (chunk === undefined) return;
     this.#chunks.push(chunk);
     if (!WRITTEN_EARLY.test(chunk.type)) this.#pending.push(chunk);
@@ -102,12 +132,15 @@ export class Answer implements Observer {
   /** Returns the message of an answer that is complete, or that is waiting for the user. */
   finish(): Promise<UIMessage> {
     this.#flush();
-    return this.#message();
+    return applyChunks(this.#base, this.#chunks);
   }
 
   /** Returns the message of an answer that was stopped or has failed. */
   async interrupt(error: unknown): Promise<UIMessage> {
     this.#flush();
+    // An error discards the parts that are still in the AI SDK's streams, which can include the result of a tool.
+    const received = new Set(this.#stepChunks().map(keyOf));
+    for (const [key, chunk] of this.#written) if (!received.has(key)) this.#chunks.push(chunk);
     const isStopped = error instanceof CancelledError;
     if (isStopped && this.#isInModelStep) {
       // The interrupted step has no result, so another step records its text. The browser then shows exactly that text.
@@ -115,7 +148,7 @@ export class Answer implements Observer {
       for (const chunk of [{ type: "reset-step" } as const, ...kept]) this.#write(chunk);
       this.#chunks.push({ type: "start-step" }, ...kept);
     }
-    const message = await this.#message();
+    const message = await applyChunks(this.#base, this.#chunks);
     const closed = closeTools(message, `The answer ${isStopped ? "was stopped" : "failed"}.`);
     for (const [index, part] of closed.parts.entries())
       if (part !== message.parts[index] && isToolUIPart(part) && part.state === "output-error")
@@ -135,25 +168,13 @@ export class Answer implements Observer {
     return [...chunks, ...ends];
   }
 
-  async #message(): Promise<UIMessage> {
-    const start = (controller: ReadableStreamDefaultController<UIMessageChunk>): void => {
-      for (const chunk of this.#chunks) controller.enqueue(chunk);
-      controller.close();
-    };
-    let message = structuredClone(this.#base);
-    const stream = new ReadableStream({ start });
-    for await (message of readUIMessageStream({ message, stream, terminateOnError: true }));
-    // The browser receives JSON, and the list cache shares only plain values.
-    return JSON.parse(JSON.stringify(message)) as UIMessage;
-  }
-
   #chunkOf(part: TextStreamPart<ToolSet>): UIMessageChunk | undefined {
     return toUIMessageChunk(part, { tools: this.#tools, sendSources: true });
   }
 
   #writeTool(part: TextStreamPart<ToolSet>): void {
     const chunk = this.#chunkOf(part);
-    if (chunk !== undefined) this.#written.add(keyOf(chunk));
+    if (chunk !== undefined) this.#written.set(keyOf(chunk), chunk);
     this.#write(chunk);
   }
 
@@ -163,6 +184,11 @@ export class Answer implements Observer {
   }
 
   #write(chunk: UIMessageChunk | undefined): void {
+    if (chunk !== undefined && TOOL_CALL.test(chunk.type)) {
+      const start = this.#isStepNew ? [{ type: "start-step" } as const] : [];
+      this.#calls.append(...start, ...shrink([JSON.parse(JSON.stringify(chunk)) as UIMessageChunk]));
+      this.#isStepNew = false;
+    }
     write(this.#ctx.stream(this.#stream), chunk);
   }
 }
@@ -184,7 +210,7 @@ function tokenChunk(part: ModelPart): TokenChunk | undefined {
   return chunk;
 }
 
-function write(writer: StreamWriter<Item>, chunk: UIMessageChunk | undefined): void {
+export function write(writer: StreamWriter<Item>, chunk: UIMessageChunk | undefined): void {
   if (chunk === undefined) return;
   const json = JSON.stringify(chunk);
   if (json.length <= FRAGMENT_LENGTH) return writer.write(JSON.parse(json) as Item);

@@ -364,7 +364,7 @@ describe("a chat", () => {
   });
 
   for (const isFollowed of [true, false])
-    it(`reports an unknown outcome after a kill ${isFollowed ? "with" : "without"} an open page`, async () => {
+    it(`keeps the result of an approved tool after a kill ${isFollowed ? "with" : "without"} an open page`, async () => {
       const runs: string[] = [];
       const model = scriptedModel([toolCall("refund")], ["Lost", hang], ["Fine."]);
       const tools = { refund: counted(runs) };
@@ -382,13 +382,10 @@ describe("a chat", () => {
       await harness.engine.handle((await latest()).invocationId).act("kill");
       if (isFollowed) {
         await until(async () => (await latest()).invocationId === undefined);
-        await keeps(harness, await harness.tab(), ["Hi", "[refund output-error]"]);
+        await keeps(harness, await harness.tab(), ["Hi", "[refund output-available]"]);
       }
       await (await harness.tab()).sendMessage({ text: "And?" });
-      assert.match(
-        JSON.stringify(model.doStreamCalls[2].prompt),
-        /was interrupted. [^"]* may have taken effect/,
-      );
+      assert.match(JSON.stringify(model.doStreamCalls[2].prompt), /"done":"refund"/);
       assert.deepEqual(runs, ["refund"]);
     });
 

@@ -11,12 +11,24 @@ import {
 } from "@holdfast/sdk";
 import { convertToModelMessages, type UIMessage } from "ai";
 
-import { Answer } from "./answer.ts";
+import { Answer, write } from "./answer.ts";
+import {
+  append,
+  CALLS,
+  closeAnswer,
+  HISTORY,
+  OPEN,
+  recoverHistory,
+  UNFINISHED,
+  type Open,
+} from "./chat-state.ts";
 import { DurableCall, type Settings, type StepsOptions } from "./durable.ts";
-import { closeTools, entriesFor, isOpen, messagesOf, missingEntries } from "./history.ts";
+import { entriesFor, messagesOf, missingEntries, storedAnswer } from "./history.ts";
+import { chunksOf } from "./message-chunks.ts";
+import { checkSize, TOO_LARGE } from "./message-size.ts";
 import { libraryError } from "./provider-error.ts";
-import { readHistory, readPage } from "./read-history.ts";
-import { retryOf, type Unfinished } from "./retry.ts";
+import { readPage } from "./read-history.ts";
+import { isUnfinished, retryFrom, retryOf, type Retry, type Unfinished } from "./retry.ts";
 import { readSubmission } from "./validate.ts";
 import { streamName, type Latest, type Submission } from "./wire.ts";
 
@@ -34,7 +46,7 @@ export interface ChatDefinition extends Servable {
   readonly answer: HandlerRef<[chatId: string, submission: Submission], void>;
   /** Stores the user's message without answering it, unless the history already has that message. */
   readonly store: HandlerRef<[chatId: string, submission: Submission], void>;
-  /** Closes an answer whose invocation was killed. Otherwise, it does nothing. */
+  /** Stores an answer whose invocation has ended without storing it. Otherwise, it does nothing. */
   readonly recover: HandlerRef<[chatId: string, input?: undefined], void>;
   /** Returns a page of the history's entries, starting at the given index. An empty page marks the end. */
   readonly entries: HandlerRef<[chatId: string, from: number], UIMessage[]>;
@@ -43,12 +55,6 @@ export interface ChatDefinition extends Servable {
   readonly stop: HandlerRef<[chatId: string, invocationId?: string | undefined], void>;
 }
 
-/** The answer that is in flight, and the index of the entry that it answers or continues. */
-type Open = { readonly invocationId: string; readonly index: number };
-
-const HISTORY = "messages";
-const OPEN = "open";
-const UNFINISHED = "unfinished";
 /** A retained journal would keep a copy of the messages for every page load. */
 const READ = { journalRetention: "0s" } as const;
 
@@ -67,16 +73,11 @@ export function chat(
     answer: (ctx: ObjectContext, submission: Submission) => answer(ctx, name, settingsOf, submission),
     store: async (ctx: ObjectContext, input: Submission) => {
       const submission = readSubmission(input);
-      const history = ctx.state.list<UIMessage>(HISTORY);
-      history.append(...missingEntries(submission, await readHistory(history)));
+      const entries = await recoverHistory(ctx);
+      append(ctx, entries, missingEntries(submission, entries));
     },
     recover: async (ctx: ObjectContext) => {
-      // This handler is exclusive, so an answer that is still open has no invocation.
-      if ((await ctx.state.get<Open>(OPEN)) === undefined) return;
-      const history = ctx.state.list<UIMessage>(HISTORY);
-      const [last] = await history.read({ last: 1 });
-      if (last?.parts.some(isOpen) === true) history.append(closeTools(last, "The answer was interrupted."));
-      ctx.state.clear(OPEN);
+      if ((await ctx.state.get<Open>(OPEN)) !== undefined) await recoverHistory(ctx);
     },
     entries: shared(READ, (ctx: SharedContext, from: number) =>
       readPage(ctx.state.list<UIMessage>(HISTORY), from),
@@ -86,8 +87,13 @@ export function chat(
       const version = await history.length();
       const open = await ctx.state.get<Open>(OPEN);
       const [message] = await history.read({ from: open?.index ?? Math.max(0, version - 1), limit: 1 });
-      const isUnfinished = (await ctx.state.get<Unfinished>(UNFINISHED))?.version === version;
-      return { invocationId: open?.invocationId, message, version, isUnfinished };
+      const unfinished = await ctx.state.get<Unfinished>(UNFINISHED);
+      return {
+        invocationId: open?.invocationId,
+        message,
+        version,
+        isUnfinished: unfinished?.version === version,
+      };
     }),
     stop: shared({}, async (ctx: SharedContext, invocationId?: string) => {
       const id = invocationId ?? (await ctx.state.get<Open>(OPEN))?.invocationId;
@@ -104,49 +110,53 @@ async function answer(
 ): Promise<void> {
   const submission = readSubmission(input);
   const stream = streamName(name, ctx.key);
-  const history = ctx.state.list<UIMessage>(HISTORY);
-  const entries = await readHistory(history);
-  const retry = retryOf(submission, entries, await ctx.state.get<Unfinished>(UNFINISHED));
-  let added: UIMessage[];
+  const entries = await recoverHistory(ctx);
+  const unfinished = await ctx.state.get<Unfinished>(UNFINISHED);
+  const show = (message: UIMessage): void => {
+    for (const chunk of chunksOf(message)) write(ctx.stream(stream), chunk);
+  };
+  let stored: UIMessage | undefined;
+  let retry: Retry | undefined;
   try {
-    if (retry === undefined) added = entriesFor(submission, entries);
-    else added = retry.isShortened ? [retry.message] : [];
+    stored = storedAnswer(submission, entries);
+    if (stored !== undefined && !isUnfinished(stored.id, entries, unfinished)) return show(stored);
+    retry = stored === undefined ? retryOf(submission, entries, unfinished) : retryFrom(stored);
+    if (retry === undefined) append(ctx, entries, entriesFor(submission, entries));
+    else if (retry.isShortened) append(ctx, entries, [retry.message]);
   } catch (error) {
     if (error instanceof TerminalError) ctx.stream(stream).write({ type: "error", errorText: error.message });
     throw error;
   }
-  history.append(...added);
   ctx.state.clear(UNFINISHED);
-  if (retry?.isShortened === true) ctx.stream(stream).write({ type: "reset-step" });
-  ctx.state.set(OPEN, { invocationId: ctx.invocationId, index: entries.push(...added) - 1 } satisfies Open);
   const messages = messagesOf(entries);
-  const continued = submission.type === "respond" ? (retry?.message ?? messages.at(-1)) : undefined;
+  const continued = retry?.message ?? (submission.type === "respond" ? messages.at(-1) : undefined);
   const base: UIMessage = continued ?? { id: ctx.uuid(), role: "assistant", parts: [] };
-  const store = (message: UIMessage | undefined): void => {
-    if (message?.parts.some(({ type }) => type !== "step-start") === true) {
-      history.append(message);
-      entries.push(message);
-    }
-    ctx.state.clear(OPEN);
-  };
+  // A page that has submitted the user's message again does not have the stored answer, so the stream starts with it.
+  if (stored !== undefined) show(base);
+  else if (retry?.isShortened === true) ctx.stream(stream).write({ type: "reset-step" });
+  const index =
+    stored === undefined ? entries.length - 1 : entries.findLastIndex(({ role }) => role === "user");
+  ctx.state.set(OPEN, { invocationId: ctx.invocationId, index, messageId: base.id } satisfies Open);
   let writer: Answer | undefined;
   try {
     const { modelStep = {}, toolSteps = {}, ...settings } = await settingsOf(ctx, messages);
     const { tools = {} } = settings;
-    writer = new Answer(ctx, stream, tools, base);
+    writer = new Answer(ctx, stream, tools, base, ctx.state.list(CALLS));
     const prompt = await convertToModelMessages(messages, { tools });
     const result = new DurableCall(ctx, { modelStep, toolSteps }, writer).streamText({
       ...settings,
       messages: prompt,
     });
     await result.stream.pipeTo(new WritableStream());
-    store(await writer.finish());
+    const message = await writer.finish();
+    checkSize(message);
+    closeAnswer(ctx, entries, message);
   } catch (thrown) {
     const error = libraryError(thrown);
     // Other errors fail only the attempt, so they must leave nothing in the journal.
     if (error instanceof TerminalError) {
-      store(await writer?.interrupt(error));
-      ctx.state.set(UNFINISHED, { messageId: base.id, version: entries.length } satisfies Unfinished);
+      closeAnswer(ctx, entries, await writer?.interrupt(error), base.id);
+      if (error.code === TOO_LARGE) ctx.stream(stream).write({ type: "error", errorText: error.message });
     }
     throw error;
   }

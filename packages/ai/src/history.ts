@@ -5,6 +5,7 @@
 import { TerminalError } from "@holdfast/sdk";
 import { isToolUIPart, type UIMessage } from "ai";
 
+import { checkSize } from "./message-size.ts";
 import { UNKNOWN_OUTCOME } from "./provider-error.ts";
 import { countSteps, type Submission, type ToolResponse } from "./wire.ts";
 
@@ -32,26 +33,49 @@ export function entriesFor(submission: Submission, entries: readonly UIMessage[]
     )
       throw conflict("This answer is no longer waiting for a response");
     const parts = last.parts.map((part) => (isPending(part) ? responded(part, submission.responses) : part));
+    checkSize({ ...last, parts });
     return [{ ...last, parts }];
   }
-  const { id, role, parts, metadata } = submission.message;
-  const message = metadata === undefined ? { id, role, parts } : { id, role, parts, metadata };
+  const { id } = submission.message;
+  // A submission can fail after the server has accepted it.
+  const unsent = (submission.unsent ?? []).filter((each) => !entries.some((entry) => isSame(entry, each)));
+  const messages = [...unsent, submission.message].map(storedForm);
   // The idempotency key catches a repeated message only until its retention ends.
   if (submission.type === "append" && entries.some((entry) => entry.id === id))
     throw conflict("This message has already been submitted");
   // Providers reject a prompt that has a tool call without a result.
-  if (last === undefined || !last.parts.some(isOpen)) return [message];
-  return [closeTools(last, "The user sent another message."), message];
+  if (last === undefined || !last.parts.some(isOpen)) return messages;
+  return [closeTools(last, "The user sent another message."), ...messages];
+}
+
+/** True if a stored entry is the given user message, without changes. */
+export function isSame(entry: UIMessage | undefined, message: UIMessage): boolean {
+  return (
+    entry?.id === message.id && JSON.stringify(storedForm(entry)) === JSON.stringify(storedForm(message))
+  );
+}
+
+function storedForm({ id, role, parts, metadata }: UIMessage): UIMessage {
+  return metadata === undefined ? { id, role, parts } : { id, role, parts, metadata };
+}
+
+/** Returns the stored answer to a message that a page has submitted again. A page does so if it has not received the answer. */
+export function storedAnswer(submission: Submission, entries: readonly UIMessage[]): UIMessage | undefined {
+  if (submission.type !== "replace") return undefined;
+  const messages = messagesOf(entries);
+  const index = messages.findIndex((message) => isSame(message, submission.message));
+  const [answer, next] = index === -1 ? [] : messages.slice(index + 1);
+  if (next !== undefined || answer?.role === "user") throw conflict("The chat has later messages");
+  return answer;
 }
 
 /** Returns the entries that a submission still has to add after its answer was stopped. */
 export function missingEntries(submission: Submission, entries: readonly UIMessage[]): UIMessage[] {
   // A tool response is not stored without its answer, so that the user can respond again.
   if (submission.type === "respond") return [];
-  const { id, parts } = submission.message;
+  const { type, message } = submission;
   const isStored = (entry: UIMessage): boolean =>
-    entry.id === id &&
-    (submission.type === "append" || JSON.stringify(entry.parts) === JSON.stringify(parts));
+    type === "append" ? entry.id === message.id : isSame(entry, message);
   return entries.some(isStored) ? [] : entriesFor(submission, entries);
 }
 

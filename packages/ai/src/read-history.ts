@@ -1,14 +1,13 @@
 /** Reads the entries of a chat. Inline files can make a history, or even a page of it, exceed the limit of one list read. */
 import { TerminalError, type ListView } from "@holdfast/sdk";
-import type { UIMessage } from "ai";
 
 const PAGE_ENTRIES = 100;
 
 /** Attempts a single read first, because the list cache holds only one range of a list. */
-export async function readHistory(history: ListView<UIMessage>): Promise<UIMessage[]> {
+export async function readHistory<Entry>(history: ListView<Entry>): Promise<Entry[]> {
   const all = await history.read().catch(unlessTooLarge);
   if (all !== undefined) return all;
-  const entries: UIMessage[] = [];
+  const entries: Entry[] = [];
   for (;;) {
     const page = await readPage(history, entries.length);
     if (page.length === 0) return entries;
@@ -17,7 +16,7 @@ export async function readHistory(history: ListView<UIMessage>): Promise<UIMessa
 }
 
 /** Returns at least one entry, unless `from` is the end of the history. */
-export async function readPage(history: ListView<UIMessage>, from: number): Promise<UIMessage[]> {
+export async function readPage<Entry>(history: ListView<Entry>, from: number): Promise<Entry[]> {
   for (let limit = PAGE_ENTRIES; limit > 1; limit = Math.ceil(limit / 2)) {
     const page = await history.read({ from, limit }).catch(unlessTooLarge);
     if (page !== undefined) return page;

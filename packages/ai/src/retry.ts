@@ -22,13 +22,12 @@ export function retryOf(
 ): Retry | undefined {
   if (submission.type !== "respond") return undefined;
   const { messageId: id, steps, responses } = submission;
-  if (unfinished?.messageId !== id || unfinished.version !== entries.length) return undefined;
+  if (!isUnfinished(id, entries, unfinished)) return undefined;
   const last = entries.at(-1);
   // An answer without content is not stored.
   const message: UIMessage = last?.id === id ? last : { id, role: "assistant", parts: [] };
   const { parts } = message;
-  const start = parts.findLastIndex(({ type }) => type === "step-start") + 1;
-  const calls = parts.slice(start).filter(isToolUIPart);
+  const calls = parts.slice(lastStepStart(message)).filter(isToolUIPart);
   const isStored = ({ toolCallId, approved, output }: ToolResponse): boolean =>
     approved === undefined &&
     calls.some(
@@ -37,7 +36,25 @@ export function retryOf(
         JSON.stringify(call.output ?? null) === JSON.stringify(output ?? null),
     );
   if (countSteps(message) !== steps || parts.some(isOpen) || !responses.every(isStored)) return undefined;
-  // Some providers reject a prompt that ends with the assistant's text, so the interrupted model call starts again.
-  const isShortened = calls.length === 0 && start < parts.length;
+  return retryFrom(message);
+}
+
+export function isUnfinished(
+  id: string,
+  entries: readonly UIMessage[],
+  unfinished: Unfinished | undefined,
+): boolean {
+  return unfinished?.messageId === id && unfinished.version === entries.length;
+}
+
+/** Some providers reject a prompt that ends with the assistant's text, so the interrupted model call starts again. */
+export function retryFrom(message: UIMessage): Retry {
+  const { parts } = message;
+  const start = lastStepStart(message);
+  const isShortened = start < parts.length && !parts.slice(start).some(isToolUIPart);
   return { message: isShortened ? { ...message, parts: parts.slice(0, start) } : message, isShortened };
+}
+
+function lastStepStart({ parts }: UIMessage): number {
+  return parts.findLastIndex(({ type }) => type === "step-start") + 1;
 }

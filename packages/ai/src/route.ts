@@ -4,7 +4,7 @@ import { TerminalError } from "@holdfast/sdk";
 import type { UIMessage } from "ai";
 
 import type { ChatDefinition } from "./chat.ts";
-import { messagesOf } from "./history.ts";
+import { isSame, messagesOf } from "./history.ts";
 import { readAction } from "./validate.ts";
 import { streamName, type Action, type Rejected, type Submission } from "./wire.ts";
 
@@ -75,6 +75,11 @@ async function perform(
   action: Action,
 ): Promise<Response> {
   const submit = async (submission: Submission): Promise<string> => {
+    if (submission.type === "replace") {
+      // A retry follows the answer that is in flight, so that the page can show it and stop it.
+      const { invocationId, message } = await call(client, chat.latest, chatId);
+      if (invocationId !== undefined && isSame(message, submission.message)) return invocationId;
+    }
     const args = [chatId, submission, { idempotencyKey: submission.id }];
     return (await client.send(chat.answer, ...(args as never))).invocationId;
   };
@@ -91,8 +96,9 @@ async function perform(
       const { submission } = action;
       // Repeating the submission identifies its invocation, even a queued one, without trusting an ID from the browser.
       const invocationId = submission && (await submit(submission));
-      // The answer may not have stored the message yet. This call is queued after it, and is durable before the cancellation.
+      // The answer may not store its message or its tool calls. This call is queued after it, and is durable before the cancellation.
       if (submission !== undefined) await client.send(chat.store, ...([chatId, submission] as never));
+      else await client.send(chat.recover, ...([chatId] as never));
       await call(client, chat.stop, chatId, invocationId);
       return Response.json({});
     }

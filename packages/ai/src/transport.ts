@@ -48,6 +48,8 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   readonly #versions = new Map<string, number>();
   /** The submission that is being answered, by chat. */
   readonly #submissions = new Map<string, Submission>();
+  /** The IDs of the user messages whose submission the route has not confirmed. */
+  readonly #unsent = new Set<string>();
 
   constructor(options: ChatTransportOptions = {}) {
     this.#options = options;
@@ -69,12 +71,15 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   }
 
   async sendMessages(options: SendOptions<Message>): Promise<ReadableStream<UIMessageChunk>> {
-    const submission = submissionOf(options, this.#submissions.get(options.chatId));
+    const submission = submissionOf(options, this.#unsent);
+    const messages = submission.type === "respond" ? [] : [...(submission.unsent ?? []), submission.message];
+    for (const { id } of messages) this.#unsent.add(id);
     this.#submissions.set(options.chatId, submission);
     const { invocationId } = await this.#json<{ invocationId: string }>(options, {
       type: "submit",
       submission,
     });
+    for (const { id } of messages) this.#unsent.delete(id);
     return this.#stream(options, [], invocationId, () => {
       if (this.#submissions.get(options.chatId) === submission) this.#submissions.delete(options.chatId);
     });
@@ -157,21 +162,21 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   }
 }
 
-/** Sends only what is new. The server has the history. `pending` is a submission whose answer the page has not seen end. */
+/** Sends only what is new. The server has the history. */
 function submissionOf(
   { trigger, messageId, messages }: SendOptions<UIMessage>,
-  pending: Submission | undefined,
+  unsentIds: ReadonlySet<string>,
 ): Submission {
   const message = messages.at(-1);
   if (message === undefined) throw new Error("The chat has no message to submit.");
   if (message.role !== "assistant") {
-    // The pending answer may have run tools, so a retry follows it instead of starting another one.
-    const isRetry = trigger === "submit-message" && pending !== undefined && pending.type !== "respond";
-    if (isRetry && JSON.stringify(pending.message) === JSON.stringify(message)) return pending;
-    // Without a new message, `sendMessage()` also passes the ID of the last message. Like an edit, that is a new request.
+    const unsent = messages.slice(0, -1).filter(({ id }) => unsentIds.has(id));
+    const content = unsent.length === 0 ? { message } : { message, unsent };
     if (trigger === "submit-message" && messageId === undefined)
-      return { id: `append:${message.id}`, type: "append", message };
-    return { id: `replace:${randomId()}`, type: "replace", message };
+      return { id: `append:${message.id}`, type: "append", ...content };
+    // An edit and a retry both pass a message ID. The server distinguishes them by comparing the message.
+    const type = trigger === "submit-message" ? "replace" : "regenerate";
+    return { id: `${type}:${randomId()}`, type, ...content };
   }
   const stepStart = message.parts.findLastIndex(({ type }) => type === "step-start");
   const responses = message.parts.slice(stepStart + 1).flatMap((part): ToolResponse[] => {

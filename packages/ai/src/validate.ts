@@ -21,7 +21,7 @@ export function readAction(body: unknown): Action & { readonly chatId: string } 
 }
 
 export function readSubmission(value: unknown): Submission {
-  const { id, type, message, messageId, steps, responses } = fields(value, "The submission");
+  const { id, type, message, unsent = [], messageId, steps, responses } = fields(value, "The submission");
   check(typeof id === "string" && /^[\x21-\x7e]{1,300}$/.test(id), "The submission has an invalid ID");
   if (type === "respond") {
     checkId(messageId, "messageId");
@@ -38,8 +38,12 @@ export function readSubmission(value: unknown): Submission {
       check(isValid && typeof approved === "boolean", "A tool response has a field of the wrong type");
     }
   } else {
-    check(type === "append" || type === "replace", "The submission has an unknown type");
-    readMessage(fields(message, "The message"));
+    check(
+      type === "append" || type === "replace" || type === "regenerate",
+      "The submission has an unknown type",
+    );
+    check(Array.isArray(unsent), "unsent must be an array");
+    for (const each of [...(unsent as unknown[]), message]) readMessage(fields(each, "The message"));
   }
   return value as Submission;
 }

@@ -13,9 +13,14 @@ export interface ToolResponse {
 /** Starts an answer. Submissions with the same `id` share one invocation. */
 export type Submission = { readonly id: string } & (
   | {
-      /** "replace" removes the stored message with the same ID and all later messages. */
-      readonly type: "append" | "replace";
+      /**
+       * "regenerate" removes the stored message with the same ID and all later messages. "replace" does so only if the message
+       * has changed. Otherwise, it is a retry.
+       */
+      readonly type: "append" | "replace" | "regenerate";
       readonly message: UIMessage;
+      /** Earlier messages on the page whose submission has failed. */
+      readonly unsent?: readonly UIMessage[];
     }
   | {
       /** Continues an answer that is waiting for the user, has failed or was stopped. */

@@ -1,0 +1,139 @@
+/** Tests that a chat neither loses nor repeats work when an answer or a submission fails. */
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { TerminalError } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
+import { tool } from "ai";
+import { z } from "zod";
+
+import { ChatHarness } from "./testing/chat-harness.ts";
+import { finish, hang, scriptedModel, toolCall } from "./testing/scripted-model.ts";
+
+const inputSchema = z.object({});
+const PAID = ["Hi", "[pay output-available]|Paid."];
+
+async function open(model, settings = {}, tools = {}) {
+  const runs: string[] = [];
+  const pay = tool({ inputSchema, execute: () => runs.push("pay") });
+  const harness = await ChatHarness.open(
+    { model, tools: { pay, ...tools }, ...settings },
+    { replay: "always" },
+  );
+  const latest = () => harness.engine.call(harness.chat.latest, "c1");
+  return Object.assign(harness, { runs, latest });
+}
+
+describe("a page that submits a stored message again", () => {
+  for (const state of ["in flight", "complete", "stopped", "killed", "followed by a message"])
+    it(`does not repeat the tools of an answer that is ${state}`, async () => {
+      const gate = Promise.withResolvers<void>();
+      const isInterrupted = state === "stopped" || state === "killed";
+      const model = scriptedModel(
+        [toolCall("pay")],
+        [isInterrupted ? hang : () => gate.promise, "Paid."],
+        ["Paid."],
+      );
+      await using harness = await open(model);
+      const first = await harness.tab();
+      const sent = first.sendMessage({ text: "Hi" });
+      await until(() => model.doStreamCalls.length === 2);
+      const tab = await harness.tab();
+      if (state === "stopped") await first.holdfast.stop("c1");
+      if (state === "killed") await harness.engine.handle((await harness.latest()).invocationId).act("kill");
+      if (state !== "in flight") await (gate.resolve(), sent);
+      if (isInterrupted) await until(async () => (await harness.latest()).invocationId === undefined);
+      if (state === "followed by a message") await first.sendMessage({ text: "Next" });
+      const retried = tab.sendMessage();
+      if (state === "in flight") await until(() => tab.shown.length === 2);
+      gate.resolve();
+      await retried;
+      if (state === "followed by a message") assert.match(tab.error.message, /later messages/);
+      else assert.deepEqual(tab.shown, PAID);
+      assert.deepEqual([(await harness.tab()).shown.slice(0, 2), harness.runs], [PAID, ["pay"]]);
+    });
+});
+
+describe("the history", () => {
+  for (const callback of ["prepareStep", "toModelOutput", "onStepEnd"])
+    for (const Failure of [Error, TerminalError])
+      it(`keeps a completed tool call if ${callback} throws ${Failure.name}`, async () => {
+        let [isBroken, failures, runs] = [true, 0, 0];
+        const fail = () => {
+          if (isBroken && runs > 0) throw (failures++, new Failure("bug"));
+        };
+        const toModelOutput = () => (callback === "toModelOutput" && fail(), { type: "text", value: "ok" });
+        const pay = tool({ inputSchema, execute: () => ++runs, toModelOutput });
+        const settings = {
+          [callback]: (event) => (event.stepNumber === 0 && callback === "prepareStep" ? undefined : fail()),
+        };
+        await using harness = await open(scriptedModel([toolCall("pay")], ["Paid."]), settings, { pay });
+        const tab = await harness.tab();
+        const sent = tab.sendMessage({ text: "Hi" });
+        await until(() => failures > 0);
+        if (Failure === Error) await tab.holdfast.stop("c1");
+        await sent;
+        await until(async () => (await harness.latest()).invocationId === undefined);
+        assert.deepEqual((await harness.tab()).shown, ["Hi", "[pay output-available]"]);
+        isBroken = false;
+        await tab.sendMessage();
+        assert.deepEqual([tab.shown, runs], [PAID, 1]);
+      });
+
+  it("reports an unknown outcome for a tool that was running during a kill", async () => {
+    const slow = tool({ inputSchema, execute: (_input, { abortSignal }) => hang(abortSignal) });
+    const model = scriptedModel([toolCall("slow")], ["Fine."]);
+    await using harness = await open(model, {}, { slow });
+    const tab = await harness.tab();
+    void tab.sendMessage({ text: "Hi" });
+    await until(() => tab.shown[1] === "[slow input-available]");
+    await tab.stop();
+    await harness.engine.handle((await harness.latest()).invocationId).act("kill");
+    await tab.sendMessage({ text: "And?" });
+    assert.match(
+      JSON.stringify(model.doStreamCalls[1].prompt),
+      /was interrupted. [^"]* may have taken effect/,
+    );
+  });
+
+  it("keeps the tool calls of an answer that is too large", async () => {
+    const big = tool({ inputSchema, execute: () => "x".repeat(3e6) });
+    const calls = ["a", "b", "c"].map((id) => toolCall("big", {}, id));
+    const model = scriptedModel([toolCall("pay"), ...calls], ["Done."], ["Next."]);
+    const tools = { big, pay: tool({ inputSchema, execute: () => "paid" }) };
+    await using harness = await ChatHarness.open({ model, tools });
+    const tab = await harness.tab();
+    await tab.sendMessage({ text: "Hi" });
+    assert.match(tab.error.message, /exceeds 8 MiB/);
+    await tab.sendMessage({ text: "Again" });
+    const results = model.doStreamCalls[2].prompt[2].content.map(({ output }) => output.value.slice(0, 23));
+    assert.deepEqual(results, ["paid", "The tool call completed", "x".repeat(23), "x".repeat(23)]);
+  });
+
+  for (const wasAccepted of [false, true])
+    it(`stores a message once if its submission failed ${wasAccepted ? "after" : "before"} it arrived`, async () => {
+      await using harness = await open(scriptedModel(["A"], ["B"]));
+      let isRejected = false;
+      const tab = await harness.tab({}, async (url, init) => {
+        if (!isRejected) return harness.fetch(url, init);
+        if (wasAccepted) await harness.fetch(url, init);
+        return new Response("The session has expired.", { status: 401 });
+      });
+      isRejected = true;
+      await tab.sendMessage({ text: "1" });
+      isRejected = false;
+      await tab.sendMessage({ text: "2" });
+      assert.deepEqual((await harness.tab()).shown, wasAccepted ? ["1", "A", "2", "B"] : ["1", "2", "A"]);
+    });
+
+  for (const reason of ["length", "content-filter"] as const)
+    it(`reports that a tool call did not run after the finish reason ${reason}`, async () => {
+      const model = scriptedModel([toolCall("pay"), finish(reason)], ["Fine."]);
+      await using harness = await open(model);
+      const tab = await harness.tab();
+      await tab.sendMessage({ text: "Hi" });
+      await tab.sendMessage({ text: "And?" });
+      assert.match(JSON.stringify(model.doStreamCalls[1].prompt), /did not run/);
+      assert.deepEqual([tab.shown[1], harness.runs], ["[pay output-error]", []]);
+    });
+});
