@@ -9,6 +9,7 @@ import type { StartMessage, StreamWrite } from "@holdfast/protocol";
 import type { StreamOptions, StreamWriter } from "../stream-types.ts";
 import type { Environment } from "./environment.ts";
 import type { ExecutionOutput } from "./executions.ts";
+import { isSameAddress, SentItems, type Batch } from "./sent-items.ts";
 import type { StoredValues } from "./stored-values.ts";
 import { itemEncoder, streamAddress, type StreamAddress } from "./stream-address.ts";
 
@@ -19,8 +20,6 @@ const BATCH_BYTES = 64 * 1024;
 const KEPT_BYTES_MAX = 4 * 1024 * 1024;
 /** The approximate memory that an item needs in addition to its value, in bytes. */
 const ITEM_OVERHEAD = 100;
-
-type Batch = StreamAddress & { readonly items: Uint8Array[] };
 
 type Attempt = {
   readonly start: StartMessage;
@@ -36,7 +35,7 @@ export class StepOutput implements ExecutionOutput {
   #unsent: Batch[] = [];
   #unsentBytes = 0;
   /** Undefined once the limit has been exceeded. */
-  #sent: Batch[] | undefined = [];
+  #sent: SentItems | undefined = new SentItems();
   #sentBytes = 0;
   #sentAt = Number.NEGATIVE_INFINITY;
   #stopTimer: (() => void) | undefined = undefined;
@@ -57,10 +56,10 @@ export class StepOutput implements ExecutionOutput {
   }
 
   #write(address: StreamAddress, item: Uint8Array): void {
-    const last = this.#unsent.findLast(({ key, scope }) => key === address.key && scope === address.scope);
-    const hasSameLimits = last?.retentionMs === address.retentionMs && last.bytesMax === address.bytesMax;
-    if (hasSameLimits) last.items.push(item);
-    else this.#unsent.push({ ...address, items: [item] });
+    const { key, scope } = address;
+    const last = this.#unsent.findLast((batch) => batch.address.key === key && batch.address.scope === scope);
+    if (last !== undefined && isSameAddress(last.address, address)) last.items.push(item);
+    else this.#unsent.push({ address, items: [item] });
     this.#unsentBytes += item.length + ITEM_OVERHEAD;
     const { elapsed, trialTimers } = this.#attempt.environment;
     const waitMs = this.#sentAt + BATCH_MS - elapsed();
@@ -78,11 +77,15 @@ export class StepOutput implements ExecutionOutput {
     this.#sentBytes += this.#unsentBytes;
     this.#unsentBytes = 0;
     if (this.#sentBytes > KEPT_BYTES_MAX) this.#sent = undefined;
-    this.#sent?.push(...batches);
-    for (const batch of batches) this.#send(batch);
+    for (const { address, items } of batches) this.#sent?.add(address, items);
+    for (const batch of batches) this.#sendBatch(batch);
   }
 
   resend(): void {
-    for (const batch of this.#sent ?? []) this.#send(batch);
+    for (const batch of this.#sent?.batches(BATCH_BYTES) ?? []) this.#sendBatch(batch);
+  }
+
+  #sendBatch({ address: { key, scope, retentionMs, bytesMax }, items }: Batch): void {
+    this.#send({ key, scope, retentionMs, bytesMax, items });
   }
 }

@@ -17,7 +17,7 @@ const MUTANTS: ReadonlyArray<Omit<Mutant, "theme">> = [
     name: "streams-adopt-without-resending",
     breaks: "An adopted execution does not repeat its withdrawn items, so readers lose them.",
     file: "packages/sdk/src/replay/step-output.ts",
-    find: "for (const batch of this.#sent ?? []) this.#send(batch);",
+    find: "for (const batch of this.#sent?.batches(BATCH_BYTES) ?? []) this.#sendBatch(batch);",
     replace: "",
   },
   {
