@@ -152,6 +152,7 @@ export type { EmitEventRecord } from "./record.ts";
 export { listsOf, replayBytes, withListItems } from "./rules/lists.ts";
 export { eventIdKey } from "./tables/event-tables.ts";
 export { streamOutcome } from "./rules/streams.ts";
+export { pageEntries } from "./page-row.ts";
 export type { SequenceEntry, StreamRow } from "./sequence-rows.ts";
 export { splitTopicKey } from "./tables/event-tables.ts";
 export { firstOffset, splitStreamKey, streamKey } from "./tables/sequence-tables.ts";

@@ -24,8 +24,6 @@ export type SequenceEntry = {
   readonly value: Uint8Array;
 };
 
-export type PageRow = { readonly entries: SequenceEntry[] };
-
 /** Describes a page: the offset of its first entry, its size in bytes, and the times of its first and last entries. */
 export type PageSummary = { readonly first: number; bytes: number; readonly firstAt: number; lastAt: number };
 

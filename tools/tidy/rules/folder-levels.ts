@@ -52,6 +52,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["record.ts", "The input of the state machine"],
     ["event-rows.ts", "The rows of events, their waiters and their batches"],
     ["rows.ts", "The stored rows"],
+    ["page-row.ts", "A page of a stream or list"],
     ["sequence-rows.ts", "The rows of streams and lists"],
     ["schedule-rows.ts", "The rows and record payloads of schedules"],
     ["task-rows.ts", "The remaining work of large cancellations, kills, completions and deadlock searches"],

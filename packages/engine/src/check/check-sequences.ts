@@ -37,7 +37,7 @@ export class SequenceCheck {
     const report = this.#report;
     /** The number of entries in each stored page that no stream or list has claimed. */
     const stored = new Map<string, number>();
-    for (const [key, { entries }] of rowsIn(pages, "pages")) stored.set(key, entries.length);
+    for (const [key, { ends }] of rowsIn(pages, "pages")) stored.set(key, ends.length);
     for (const [key, stream] of rowsIn(streams, "streams")) {
       report(key, checkPages(stream, stored));
       report(key, this.#checkWriters(key, stream));

@@ -10,6 +10,7 @@ import { test } from "node:test";
 import { IS_UPDATING } from "@holdfast/testkit";
 
 import type { FoldSettings } from "../limits.ts";
+import { pageOf } from "../page-row.ts";
 import { ACTION_KINDS, actionRecord, type LogRecord, type RecordBody } from "../record.ts";
 import type { Invocation, BucketRow, LimitRulesRow } from "../rows.ts";
 import { bytesOf, endpoint, object, service, workflow } from "../testing/handlers.ts";
@@ -544,12 +545,14 @@ const SAMPLES: readonly Sample[] = [
     0,
   ),
   recordSample({ kind: "patch-state", ...SCOPED_KEY, expectedVersion: 3, entries: [], clearsLists: true }, 0),
-  codecSample("page", PAGE_CODEC, {
-    entries: [
+  codecSample(
+    "page",
+    PAGE_CODEC,
+    pageOf([
       { kind: "item", writer: "inv_1", tag: 3, value: ITEM },
       { kind: "withdrawn", writer: "inv_1", tag: 3, value: new Uint8Array(0) },
-    ],
-  }),
+    ]),
+  ),
   codecSample("stream", STREAM_CODEC, {
     ...SEQUENCE,
     createdAt: 6,

@@ -1,38 +1,38 @@
 /** Encodes the rows of streams and lists. */
-import {
-  ENTRY_KINDS,
-  type ListRow,
-  type PageRow,
-  type Sequence,
-  type SequenceEntry,
-  type StreamRow,
-} from "../sequence-rows.ts";
+import { must } from "../assert.ts";
+import type { PageRow } from "../page-row.ts";
+import { ENTRY_KINDS, type ListRow, type Sequence, type StreamRow } from "../sequence-rows.ts";
 import type { BinaryReader, BinaryWriter } from "./binary.ts";
 import { readAll, rowCodec, type RowCodec } from "./row-version.ts";
 import { readWord, writeWord } from "./target-codec.ts";
 
-/** Consecutive entries usually have the same writer, so an entry omits the writer if it equals the previous one. */
+/** An entry omits its writer if it equals the previous one. The values follow the entries in one block. */
 export const PAGE_CODEC: RowCodec<PageRow> = rowCodec(
   "A page",
-  (writer, { entries }) => {
-    writer.uint(entries.length);
-    let previous = "";
-    for (const entry of entries) {
-      writeWord(writer, ENTRY_KINDS, entry.kind);
-      writer.optionalString(entry.writer === previous ? undefined : entry.writer);
-      writer.uint(entry.tag);
-      writer.bytes(entry.value);
-      previous = entry.writer;
+  (writer, { kinds, writers, tags, ends, values }) => {
+    writer.uint(kinds.length);
+    let [previous, start] = ["", 0];
+    for (let index = 0; index < kinds.length; index++) {
+      const [id, end] = [must(writers[index], "writer"), must(ends[index], "end")];
+      writeWord(writer, ENTRY_KINDS, must(kinds[index], "kind"));
+      writer.optionalString(id === previous ? undefined : id);
+      writer.uint(must(tags[index], "tag"));
+      writer.uint(end - start);
+      previous = id;
+      start = end;
     }
+    writer.bytes(values.subarray(0, start));
   },
   (reader) => {
-    let writer = "";
-    const entries = readAll(reader, (): SequenceEntry => {
-      const kind = readWord(reader, ENTRY_KINDS);
-      writer = reader.optionalString() ?? writer;
-      return { kind, writer, tag: reader.uint(), value: reader.bytes() };
-    });
-    return { entries };
+    const columns: Omit<PageRow, "values"> = { kinds: [], writers: [], tags: [], ends: [] };
+    let [id, end] = ["", 0];
+    for (let left = reader.uint(); left > 0; left--) {
+      columns.kinds.push(readWord(reader, ENTRY_KINDS));
+      columns.writers.push((id = reader.optionalString() ?? id));
+      columns.tags.push(reader.uint());
+      columns.ends.push((end += reader.uint()));
+    }
+    return { ...columns, values: reader.bytes() };
   },
 );
 

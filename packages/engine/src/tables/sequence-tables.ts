@@ -3,7 +3,8 @@ import type { StreamName } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
 import { LIST_CODEC, PAGE_CODEC, STREAM_CODEC } from "../codec/sequence-codec.ts";
-import type { ListRow, PageRow, Sequence, SequenceEntry, StreamRow } from "../sequence-rows.ts";
+import { addEntry, pageEntries, pageOf, type PageRow } from "../page-row.ts";
+import type { ListRow, PageSummary, Sequence, SequenceEntry, StreamRow } from "../sequence-rows.ts";
 import { metaTable, type RowSource, type Table } from "./table.ts";
 
 /** A page is closed when it reaches either limit. Stored logs depend on these values. */
@@ -55,6 +56,8 @@ export class SequenceTables {
   readonly streams: Table<StreamRow>;
   readonly lists: Table<ListRow>;
   readonly pages: Table<PageRow>;
+  /** Building and hashing a key for each item would cost more than appending the item. */
+  readonly #pageKeys = new WeakMap<PageSummary, string>();
 
   constructor(source: RowSource) {
     this.streams = metaTable(source, STREAM_CODEC, isBeingWritten);
@@ -77,11 +80,11 @@ export class SequenceTables {
       next - last.first < PAGE_ENTRIES &&
       at - last.firstAt <= spanMs;
     if (isOpen) {
-      this.pages.edit(pageKey(id, last.first)).entries.push(entry);
+      addEntry(this.pages.edit(this.#keyOf(id, last)), entry);
       last.bytes += bytes;
       last.lastAt = at;
     } else {
-      this.pages.insert(pageKey(id, next), { entries: [entry] }, true);
+      this.pages.insert(pageKey(id, next), pageOf([entry]), true);
       pages.push({ first: next, bytes, firstAt: at, lastAt: at });
     }
     sequence.next += 1;
@@ -97,9 +100,15 @@ export class SequenceTables {
 
   /** Returns the entries from a retained offset up to `to` or the end of their page, whichever comes first. */
   read(sequence: Readonly<Sequence>, from: number, to: number): readonly SequenceEntry[] {
-    const { first } = must(sequence.pages[pageIndex(sequence, from)], "page to read");
-    const key = pageKey(sequence.id, first);
-    return must(this.pages.get(key), key).entries.slice(from - first, to - first);
+    const page = must(sequence.pages[pageIndex(sequence, from)], "page to read");
+    const key = this.#keyOf(sequence.id, page);
+    return pageEntries(must(this.pages.get(key), key), from - page.first, to - page.first);
+  }
+
+  #keyOf(sequence: number, page: PageSummary): string {
+    let key = this.#pageKeys.get(page);
+    if (key === undefined) this.#pageKeys.set(page, (key = pageKey(sequence, page.first)));
+    return key;
   }
 }
 

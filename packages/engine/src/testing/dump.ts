@@ -2,6 +2,7 @@
  * Dumps the tables of a partition as text, field by field, so that two instances can be compared. The dump does not show
  * whether a journal's entries are in memory or in the store.
  */
+import { pageEntries } from "../page-row.ts";
 import type { BucketRow, DeploymentRow, Invocation, JournalEntry } from "../rows.ts";
 import { DEADLOCK_COUNTERS, DEADLOCK_SEARCHES } from "../tables/deadlock-tables.ts";
 import type { Table } from "../tables/table.ts";
@@ -62,7 +63,9 @@ export function sequenceAndEventRows({ sequences, events }: Tables): Array<reado
   return [
     ...rowsUnder(sequences.streams, "streams/"),
     ...rowsUnder(sequences.lists, "lists/"),
-    ...rowsUnder(sequences.pages, "pages/"),
+    ...rowsUnder(sequences.pages, "pages/").map(
+      ([key, page]) => [key, { entries: pageEntries(page) }] as const,
+    ),
     ...rowsUnder(events.topics, "topics/"),
     ...rowsUnder(events.events, "events/"),
     ...rowsUnder(events.ids, "event-ids/").map(([key, position]) => [key, { position }] as const),

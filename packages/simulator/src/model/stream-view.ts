@@ -1,6 +1,6 @@
 /** Converts the streams, lists and events of the model and of the product to named fields. See `view.ts`. */
 
-import { firstOffset, type SequenceEntry, type StreamRow, type Tables } from "@holdfast/engine";
+import { firstOffset, pageEntries, type SequenceEntry, type StreamRow, type Tables } from "@holdfast/engine";
 
 import { rowsUnder } from "../../../engine/src/testing/dump.ts";
 import { listsIn } from "./lists.ts";
@@ -32,7 +32,7 @@ export function modelStreamParts(state: ModelState): Viewed[] {
 
 export function streamRowParts({ sequences, events }: Tables): Viewed[] {
   const entriesOf = ({ id }: { readonly id: number }): SequenceEntry[] =>
-    rowsUnder(sequences.pages, `pages/${id}/`).flatMap(([, { entries }]) => entries);
+    rowsUnder(sequences.pages, `pages/${id}/`).flatMap(([, page]) => pageEntries(page));
   const numbered = <Row>(rows: ReadonlyArray<readonly [string, Row]>): Row[] =>
     rows.toSorted(([a], [b]) => a.length - b.length).map(([, row]) => row);
   return [
