@@ -1,6 +1,6 @@
 /**
  * Reads one stream over server-sent events. The readers share their cores with the server, so they only extract two numbers
- * from each item. They can ignore chunk headers, because the server sends whole events in each chunk.
+ * from each item.
  */
 import { connect, type Socket } from "node:net";
 

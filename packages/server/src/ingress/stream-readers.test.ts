@@ -30,6 +30,8 @@ class Response extends Writable {
   isStalled = false;
   resume = () => {};
 
+  removeHeader() {}
+
   writeHead() {
     this.headersSent = true;
     return { flushHeaders() {} };

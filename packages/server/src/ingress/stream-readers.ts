@@ -86,6 +86,8 @@ export class StreamReaders {
     // The server tolerates half-closed connections, so it would otherwise notice a disconnect only at a later write.
     res.req.socket.once("end", () => res.destroy());
     res.on("drain", () => this.#schedule(reader, this.#behind));
+    // The response ends with its connection. Chunked encoding would turn each write into four.
+    res.removeHeader("transfer-encoding");
     res.writeHead(200, HEADERS).flushHeaders();
     // Without this ID, a reader that reconnects before its first event would miss the items in between.
     const isNow = request.from === "now" && request.after === undefined;
