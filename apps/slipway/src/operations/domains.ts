@@ -40,10 +40,17 @@ export class Domains {
    * Routes a host name to an environment. Its DNS record must point to this machine. If the host name is already routed
    * there and its certificate order has failed, retries the order.
    */
-  async add(environmentId: string, name: string, actor: string, scope?: Scope): Promise<DomainView> {
+  async add(
+    environmentId: string,
+    name: string,
+    actor: string,
+    scope?: Scope,
+    guard: DomainGuard = {},
+  ): Promise<DomainView> {
     const { database, clock, desired, baseDomain, certificates } = this.#core;
     const host = hostOf(name, baseDomain);
     const added = await database.change(async (change) => {
+      await requireSame(change, host, guard);
       const known = await change.selectFrom("domain").selectAll().where("host", "=", host).executeTakeFirst();
       if (known?.environmentId === environmentId) return { host, createdAt: known.createdAt };
       if (known !== undefined) {
@@ -66,10 +73,11 @@ export class Domains {
     return this.#view(added);
   }
 
-  async remove(environmentId: string, name: string, actor: string): Promise<void> {
+  async remove(environmentId: string, name: string, actor: string, guard: DomainGuard = {}): Promise<void> {
     const { database, desired, baseDomain } = this.#core;
     const host = hostOf(name, baseDomain);
     await database.change(async (change) => {
+      await requireSame(change, host, guard);
       const { numDeletedRows } = await change
         .deleteFrom("domain")
         .where("host", "=", host)
@@ -138,4 +146,24 @@ function hostOf(name: string, baseDomain: string): string {
     );
   }
   return host;
+}
+
+export interface DomainGuard {
+  /** If set, the request is rejected unless the domain exists and has this `createdAt`. */
+  readonly ifCreatedAt?: number;
+}
+
+/** @throws RefusedError "environment_changed". */
+async function requireSame(change: Change, host: string, { ifCreatedAt }: DomainGuard): Promise<void> {
+  if (ifCreatedAt === undefined) return;
+  const row = await change
+    .selectFrom("domain")
+    .select("createdAt")
+    .where("host", "=", host)
+    .executeTakeFirst();
+  if (row?.createdAt === ifCreatedAt) return;
+  throw new RefusedError(
+    "environment_changed",
+    `${host} was removed after you read it, so the request had no effect. Check the domains before you retry.`,
+  );
 }

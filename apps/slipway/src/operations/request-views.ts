@@ -12,6 +12,8 @@ export interface RequestView {
   readonly deployment?: string;
   readonly actor: string;
   readonly acceptedAt: number;
+  /** The number of the newest deployment when the request was accepted. Set only in an environment's `requests`. */
+  readonly afterNumber?: number;
 }
 
 /** Returns the requests in flight other than deployments, by environment, oldest first. */
@@ -28,7 +30,9 @@ export async function requestsInFlight(reader: Reader): Promise<ReadonlyMap<stri
 
 /** Returns the views of the rollbacks, promotions and restarts among the requests. */
 export function switchViews(requests: readonly RequestRow[]): readonly RequestView[] {
-  return requests.filter(({ kind }) => kind !== "stop" && kind !== "remove").map(viewOf);
+  return requests
+    .filter(({ kind }) => kind !== "stop" && kind !== "remove")
+    .map((row) => ({ ...viewOf(row), afterNumber: row.afterNumber }));
 }
 
 /**

@@ -45,6 +45,11 @@ export interface VariableChange {
   readonly note: string;
 }
 
+export interface VariableGuard {
+  /** If set, the request is rejected if a variable that it names has changed after this time, in epoch milliseconds. */
+  readonly ifUnchangedSince?: number;
+}
+
 const NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
 const NAME_CHARACTERS_MAX = 191;
 /** The maximum size of a value. It follows from Linux's size limit for one environment variable. */
@@ -85,7 +90,12 @@ export class Variables {
    * Sets variables atomically. Creates the project and the environment if needed, so that their first deployment gets the
    * variables.
    */
-  async set(owner: Owner, wanted: readonly NewVariable[], actor: string): Promise<VariableChange> {
+  async set(
+    owner: Owner,
+    wanted: readonly NewVariable[],
+    actor: string,
+    guard: VariableGuard = {},
+  ): Promise<VariableChange> {
     for (const variable of wanted) check(variable);
     const { database, clock } = this.#core;
     return database.change(async (change) => {
@@ -93,6 +103,7 @@ export class Variables {
       const { table, environment } = tableOf(owner);
       const place = await ensurePlace(change, { name: project, project, environment }, clock.now());
       const location = { ...place, table };
+      await requireUnchanged(change, location, wanted, guard);
       const changed: string[] = [];
       for (const variable of wanted)
         if (await this.#setOne(change, location, variable)) changed.push(variable.name);
@@ -108,22 +119,28 @@ export class Variables {
   async import(
     owner: Owner,
     file: string,
-    { isSecret, actor }: { readonly isSecret: boolean; readonly actor: string },
+    { isSecret, actor, ...guard }: VariableGuard & { readonly isSecret: boolean; readonly actor: string },
   ): Promise<VariableChange> {
     const all = [...readFile(file)].map(([name, value]) => ({ name, value, isSecret }));
     if (all.length === 0) throw new RefusedError("invalid", "The file contains no NAME=value lines.");
     const wanted = all.filter(({ name }) => !OWN_VARIABLES.includes(name));
     const own = all.filter(({ name }) => OWN_VARIABLES.includes(name));
     const referring = wanted.filter(({ value }) => /\$\{\w+[^}]*\}/.test(value));
-    return withNotes(await this.set(owner, wanted, actor), [
+    return withNotes(await this.set(owner, wanted, actor, guard), [
       ...noteAbout(own, "Skipped, because Slipway sets them for each instance"),
       ...noteAbout(referring, "Imported literally, without expanding ${…}"),
     ]);
   }
 
-  async remove(owner: Owner, name: string, actor: string): Promise<VariableChange> {
+  async remove(
+    owner: Owner,
+    name: string,
+    actor: string,
+    guard: VariableGuard = {},
+  ): Promise<VariableChange> {
     return this.#core.database.change(async (change) => {
       const location = await findLocation(change, owner);
+      await requireUnchanged(change, location, [{ name }], guard);
       const { numDeletedRows } = await change
         .deleteFrom(location.table)
         .where("environmentId", "=", location.environmentId)
@@ -262,4 +279,22 @@ function check({ name, value }: NewVariable): void {
   if (Buffer.byteLength(value) > VALUE_BYTES_MAX) {
     throw new RefusedError("invalid", `The value of ${name} is longer than ${VALUE_BYTES_MAX} bytes.`);
   }
+}
+
+/** @throws RefusedError "environment_changed". */
+async function requireUnchanged(
+  change: Change,
+  location: VariableLocation,
+  named: readonly { readonly name: string }[],
+  { ifUnchangedSince }: VariableGuard,
+): Promise<void> {
+  if (ifUnchangedSince === undefined) return;
+  const names = new Set(named.map(({ name }) => name));
+  const rows = await rowsOf(change, location);
+  const newer = rows.find(({ name, changedAt }) => names.has(name) && changedAt > ifUnchangedSince);
+  if (newer === undefined) return;
+  throw new RefusedError(
+    "environment_changed",
+    `${newer.name} has changed since you read it, so the request had no effect. Check the variable before you retry.`,
+  );
 }

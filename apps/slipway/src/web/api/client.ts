@@ -8,7 +8,7 @@ import { PRODUCTION } from "../../model/production.ts";
 import type { Role } from "../../model/roles.ts";
 import type { DeedView } from "../../operations/audit.ts";
 import type { PlannedDeletion } from "../../operations/deletions.ts";
-import type { DomainView } from "../../operations/domains.ts";
+import type { DomainGuard, DomainView } from "../../operations/domains.ts";
 import type { EventView } from "../../operations/events.ts";
 import type { LogEntries, LogView } from "../../operations/logs.ts";
 import type { MachineView } from "../../operations/machine.ts";
@@ -16,7 +16,7 @@ import type { Guard } from "../../operations/revision.ts";
 import type { NewToken, TokenView } from "../../operations/tokens.ts";
 import type { TrafficOverview, TrafficView } from "../../operations/traffic.ts";
 import type { NewUpload } from "../../operations/upload-requests.ts";
-import type { VariableChange, VariableView } from "../../operations/variables.ts";
+import type { VariableChange, VariableGuard, VariableView } from "../../operations/variables.ts";
 import type {
   ActivationView,
   DeploymentDetail,
@@ -301,32 +301,34 @@ export class SlipwayClient {
     place: PlaceName,
     name: string,
     body: { readonly value: string; readonly isSecret?: boolean },
+    guard: VariableGuard = {},
   ): Promise<VariableChange> {
-    return this.#ask("PUT", `${pathOf(place)}${path`/variables/${name}`}`, { body });
+    return this.#ask("PUT", `${pathOf(place)}${path`/variables/${name}`}`, { body, query: { ...guard } });
   }
 
   /** Imports variables from the contents of a `.env` file. */
   importVariables(
     place: PlaceName,
     body: { readonly file: string; readonly isSecret?: boolean },
+    guard: VariableGuard = {},
   ): Promise<VariableChange> {
-    return this.#ask("POST", `${pathOf(place)}/variables`, { body });
+    return this.#ask("POST", `${pathOf(place)}/variables`, { body, query: { ...guard } });
   }
 
-  removeVariable(place: PlaceName, name: string): Promise<VariableChange> {
-    return this.#ask("DELETE", `${pathOf(place)}${path`/variables/${name}`}`);
+  removeVariable(place: PlaceName, name: string, guard: VariableGuard = {}): Promise<VariableChange> {
+    return this.#ask("DELETE", `${pathOf(place)}${path`/variables/${name}`}`, { query: { ...guard } });
   }
 
   async domains(place: PlaceName): Promise<readonly DomainView[]> {
     return (await this.#ask<{ domains: DomainView[] }>("GET", `${pathOf(place)}/domains`)).domains;
   }
 
-  addDomain(place: PlaceName, host: string): Promise<DomainView> {
-    return this.#ask("PUT", `${pathOf(place)}${path`/domains/${host}`}`);
+  addDomain(place: PlaceName, host: string, guard: DomainGuard = {}): Promise<DomainView> {
+    return this.#ask("PUT", `${pathOf(place)}${path`/domains/${host}`}`, { query: { ...guard } });
   }
 
-  removeDomain(place: PlaceName, host: string): Promise<void> {
-    return this.#ask("DELETE", `${pathOf(place)}${path`/domains/${host}`}`);
+  removeDomain(place: PlaceName, host: string, guard: DomainGuard = {}): Promise<void> {
+    return this.#ask("DELETE", `${pathOf(place)}${path`/domains/${host}`}`, { query: { ...guard } });
   }
 
   /** Returns the newest lines of a log, or an earlier page with `before`. */

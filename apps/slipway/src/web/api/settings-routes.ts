@@ -2,6 +2,7 @@ import { z } from "zod";
 
 import type { Scope } from "../../model/scope.ts";
 import type { PlaceName } from "./client.ts";
+import { count } from "./fields.ts";
 import type { Product } from "./product.ts";
 import { route, type Route } from "./route.ts";
 
@@ -10,10 +11,27 @@ const isSecret = z
   .default(true)
   .describe("The value of a secret cannot be read back. Default: true.");
 
+const variableGuard = z.object({
+  ifUnchangedSince: count
+    .exactOptional()
+    .describe(
+      "The newest `changedAt` in the list of variables. If a named variable is newer, the request is rejected with 409.",
+    ),
+});
+const domainGuard = z.object({
+  ifCreatedAt: count
+    .exactOptional()
+    .describe(
+      "The domain's `createdAt`. If the domain was removed since then, the request is rejected with 409.",
+    ),
+});
+
 /** Routes for an environment's variables and host names. */
-export function settingsRoutes({ views, variables, domains }: Product): readonly Route[] {
-  const idOf = async ({ project, environment }: Required<PlaceName>, scope: Scope): Promise<string> =>
-    (await views.within(scope).place(project, environment)).environmentId;
+export function settingsRoutes(product: Product): readonly Route[] {
+  return [...variableRoutes(product), ...domainRoutes(product)];
+}
+
+function variableRoutes({ variables }: Product): readonly Route[] {
   return [
     route({
       method: "GET",
@@ -30,8 +48,9 @@ export function settingsRoutes({ views, variables, domains }: Product): readonly
       role: "deploy",
       scope: "project",
       body: z.strictObject({ file: z.string().describe("The contents of the file."), isSecret }),
-      handle: async ({ params, body: { file, ...options }, actor }) =>
-        variables.import(params, file, { ...options, actor }),
+      query: variableGuard,
+      handle: async ({ params, query, body: { file, ...options }, actor }) =>
+        variables.import(params, file, { ...options, ...query, actor }),
     }),
     route({
       method: "PUT",
@@ -40,8 +59,9 @@ export function settingsRoutes({ views, variables, domains }: Product): readonly
       role: "deploy",
       scope: "project",
       body: z.strictObject({ value: z.string(), isSecret }),
-      handle: async ({ params, body, actor }) =>
-        variables.set(params, [{ name: params.variable, ...body }], actor),
+      query: variableGuard,
+      handle: async ({ params, query, body, actor }) =>
+        variables.set(params, [{ name: params.variable, ...body }], actor, query),
     }),
     route({
       method: "DELETE",
@@ -49,9 +69,17 @@ export function settingsRoutes({ views, variables, domains }: Product): readonly
       summary: "Removes a variable from future deployments.",
       role: "deploy",
       scope: "project",
-      handle: async ({ params, actor, scope }) =>
-        variables.remove({ ...params, scope }, params.variable, actor),
+      query: variableGuard,
+      handle: async ({ params, query, actor, scope }) =>
+        variables.remove({ ...params, scope }, params.variable, actor, query),
     }),
+  ];
+}
+
+function domainRoutes({ views, domains }: Product): readonly Route[] {
+  const idOf = async ({ project, environment }: Required<PlaceName>, scope: Scope): Promise<string> =>
+    (await views.within(scope).place(project, environment)).environmentId;
+  return [
     route({
       method: "GET",
       path: "/v1/projects/{project}/environments/{environment}/domains",
@@ -66,8 +94,9 @@ export function settingsRoutes({ views, variables, domains }: Product): readonly
       summary: "Adds a custom domain. Repeat the request to order a missing certificate immediately.",
       role: "deploy",
       scope: "project",
-      handle: async ({ params, actor, scope }) =>
-        domains.add(await idOf(params, scope), params.host, actor, scope),
+      query: domainGuard,
+      handle: async ({ params, query, actor, scope }) =>
+        domains.add(await idOf(params, scope), params.host, actor, scope, query),
     }),
     route({
       method: "DELETE",
@@ -75,8 +104,9 @@ export function settingsRoutes({ views, variables, domains }: Product): readonly
       summary: "Removes a custom domain.",
       role: "deploy",
       scope: "project",
-      handle: async ({ params, actor, scope }) =>
-        domains.remove(await idOf(params, scope), params.host, actor),
+      query: domainGuard,
+      handle: async ({ params, query, actor, scope }) =>
+        domains.remove(await idOf(params, scope), params.host, actor, query),
     }),
   ];
 }

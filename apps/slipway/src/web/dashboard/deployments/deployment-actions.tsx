@@ -5,10 +5,12 @@ import { useState } from "preact/hooks";
 import type { DeploymentAction } from "../../../model/gate.ts";
 import type { DeploymentDetail, DeploymentView, EnvironmentView } from "../../../operations/views.ts";
 import {
+  deploymentCancellation,
   endingOf,
   performSwitch,
   redeployment,
   requestCancellation,
+  requireStopped,
   restart,
 } from "../environments/actions.ts";
 import { EnvironmentProgress } from "../environments/environment-actions.tsx";
@@ -27,7 +29,7 @@ type Offer = {
 const OFFERS: Readonly<Record<DeploymentAction, Offer>> = {
   cancel: {
     name: "Cancel",
-    does: () => "Cancels the request that is starting this deployment. The live version does not change.",
+    does: () => "Cancels the request that is starting this deployment. Earlier requests can then resume.",
     words: "Cancelling the deployment",
   },
   promote: {
@@ -112,12 +114,13 @@ function Actions({ deployment, environment }: ActionsProps): JSX.Element {
   const guarded = useGuard(environment);
   const [asked, setAsked] = useState<"promote" | "rollback">();
   const isOff = isBusy(own.deed) || isBusy(shared.deed);
+  const isRequested = environment.requests?.some((request) => request.deployment === id) === true;
 
   const begin = (action: DeploymentAction): void => {
     const { words } = OFFERS[action];
-    const isRequested = environment.requests?.some((request) => request.deployment === id) === true;
     if (action === "cancel" && isRequested) guarded.begin(requestCancellation(cancellation.perform, id));
-    else if (action === "cancel") cancellation.perform(words, (api) => api.cancel(id), endingOf(id));
+    else if (action === "cancel")
+      guarded.begin(deploymentCancellation(cancellation.perform, words, deployment));
     else if (action === "wake") guarded.begin(restart(shared.perform, words, place, id));
     else if (action === "redeploy")
       guarded.begin({
@@ -128,7 +131,15 @@ function Actions({ deployment, environment }: ActionsProps): JSX.Element {
       guarded.begin({
         ...confirmation("stop", deployment),
         impact: isLive ? { deployments: "held", supersedes: "requests" } : {},
-        run: (guard) => own.perform(words, (api) => api.stopDeployment(id, guard), endingOf(id)),
+        run: (guard) =>
+          own.perform(
+            words,
+            async (api) => {
+              await api.stopDeployment(id, guard);
+              if (isLive) await requireStopped(api, place);
+            },
+            endingOf(id),
+          ),
       });
     else if (action === "promote" && isLive)
       guarded.begin(keeping(shared.perform, words, { deployment, environment }));
@@ -143,7 +154,7 @@ function Actions({ deployment, environment }: ActionsProps): JSX.Element {
           disabled={action === "cancel" ? isBusy(cancellation.deed) : isOff}
           onClick={() => begin(action)}
         >
-          {OFFERS[action].name}
+          {action === "cancel" && isRequested ? "Cancel request" : OFFERS[action].name}
         </button>
       ))}
       {guarded.dialog}

@@ -10,6 +10,8 @@ import type { GuardedAction } from "./guard.tsx";
 
 type Place = Required<PlaceName>;
 
+export const LIFTING_HOLD = "Lifting the hold";
+
 export async function readEnvironment(
   api: SlipwayClient,
   { project, environment }: Place,
@@ -42,6 +44,11 @@ export function performSwitch(perform: Perform, words: string, wanted: Switch): 
       return now?.live === target && (isDone?.(now) ?? true);
     },
   });
+}
+
+/** The response to a stop does not say whether a later request superseded it, so this function reads the result. */
+export async function requireStopped(api: SlipwayClient, place: Place): Promise<void> {
+  if ((await readEnvironment(api, place))?.isStopped === false) throw new OvertakenError();
 }
 
 export function isRunning({ isStopped, instances }: EnvironmentView): boolean {
@@ -97,8 +104,32 @@ export function requestCancellation(perform: Perform, id: string): GuardedAction
     title: "Cancel the request?",
     yes: "Cancel request",
     description: "Stops the version that the request is starting.",
-    impact: { deployments: "resumed" },
-    run: (guard) => perform("Cancelling the request", (api) => api.cancel(id, guard), endingOf(id)),
+    ...cancellation(perform, "Cancelling the request", id),
+  };
+}
+
+export function deploymentCancellation(
+  perform: Perform,
+  words: string,
+  { id, number }: Pick<DeploymentView, "id" | "number">,
+): GuardedAction {
+  return {
+    title: `Cancel #${number}?`,
+    yes: "Cancel deployment",
+    description: `Stops building or starting #${number}.`,
+    ...cancellation(perform, words, id),
+  };
+}
+
+function cancellation(
+  perform: Perform,
+  words: string,
+  id: string,
+): Pick<GuardedAction, "no" | "impact" | "run"> {
+  return {
+    no: "Close",
+    impact: { cancels: id },
+    run: (guard) => perform(words, (api) => api.cancel(id, guard), { ...endingOf(id), reportsSuccess: true }),
   };
 }
 

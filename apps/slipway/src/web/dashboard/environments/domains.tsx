@@ -21,15 +21,19 @@ export function Domains({ project, environment }: DomainsProps): JSX.Element {
     api.domains(place),
   );
   const { deed, perform } = useDeed(`domains ${project} ${environment}`);
-  const [asked, setAsked] = useState<string>();
+  const [asked, setAsked] = useState<DomainView>();
   const add = (event: SubmitEvent): void => {
     event.preventDefault();
     const form = event.target as HTMLFormElement;
     const host = fieldOf(event, "host");
     perform(`Adding ${host}`, (api) => sendFrom(form, api.addDomain(place, host)), listed(place, host));
   };
-  const remove = (host: string): void =>
-    perform(`Removing ${host}`, (api) => api.removeDomain(place, host), listed(place, host, false));
+  const remove = ({ host, createdAt }: DomainView): void =>
+    perform(
+      `Removing ${host}`,
+      (api) => api.removeDomain(place, host, { ifCreatedAt: createdAt }),
+      listed(place, host, false),
+    );
   return (
     <>
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
@@ -39,9 +43,11 @@ export function Domains({ project, environment }: DomainsProps): JSX.Element {
             key={domain.host}
             domain={domain}
             isOff={isBusy(deed)}
-            onRemove={() => setAsked(domain.host)}
+            onRemove={() => setAsked(domain)}
             onOrder={() =>
-              perform(`Ordering a certificate for ${domain.host}`, (api) => api.addDomain(place, domain.host))
+              perform(`Ordering a certificate for ${domain.host}`, (api) =>
+                api.addDomain(place, domain.host, { ifCreatedAt: domain.createdAt }),
+              )
             }
           />
         ))}
@@ -66,7 +72,7 @@ export function Domains({ project, environment }: DomainsProps): JSX.Element {
       <Doing deed={deed} />
       {asked !== undefined && (
         <Question
-          title={`Remove ${asked}?`}
+          title={`Remove ${asked.host}?`}
           yes="Remove"
           no="Cancel"
           onYes={() => remove(asked)}

@@ -6,7 +6,14 @@ import { PRODUCTION } from "../../../model/production.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
 import { useEnvironment, useEnvironmentDeed, useRollbackTargets } from "../frame/session.ts";
 import { Doing, isBusy } from "../parts/doing.tsx";
-import { isRunning, readEnvironment, redeployment, restart } from "./actions.ts";
+import {
+  isRunning,
+  LIFTING_HOLD,
+  readEnvironment,
+  redeployment,
+  requireStopped,
+  restart,
+} from "./actions.ts";
 import { useGuard } from "./guard.tsx";
 import { SwitchQuestion } from "./switch-question.tsx";
 
@@ -32,9 +39,13 @@ export function EnvironmentActions({ project, environment }: EnvironmentActionsP
       impact: { deployments: "held", supersedes: "requests" },
       alwaysAsks: true,
       run: (guard) =>
-        perform("Stopping the environment", (api) => api.stop(place, guard), {
-          check: async (api) => (await readEnvironment(api, place))?.isStopped === true,
-        }),
+        perform(
+          "Stopping the environment",
+          (api) => api.stop(place, guard).then(() => requireStopped(api, place)),
+          {
+            check: async (api) => (await readEnvironment(api, place))?.isStopped === true,
+          },
+        ),
     });
   return (
     <>
@@ -83,8 +94,16 @@ type PlaceProps = { readonly project: string; readonly environment: string };
 
 /** Shows the progress or the outcome of the last action on an environment. */
 export function EnvironmentProgress(place: PlaceProps): JSX.Element {
+  const { deed } = useEnvironmentDeed(place.project, place.environment);
+  const held = useEnvironment(place.project, place.environment)?.held;
+  if (deed?.words === LIFTING_HOLD && deed.outcome === "succeeded" && held !== undefined)
+    return (
+      <p class="doing" role="status">
+        A rollback has set a new hold since you lifted the previous one.
+      </p>
+    );
   return (
-    <Doing deed={useEnvironmentDeed(place.project, place.environment).deed}>
+    <Doing deed={deed}>
       <LiveNow {...place} />
     </Doing>
   );

@@ -11,6 +11,7 @@ import type { EnvironmentView } from "../../../operations/views.ts";
 import { warningsOf, type Impact } from "./warnings.ts";
 
 type GuardedQuestionProps = Omit<ComponentProps<typeof Question>, "no" | "onYes"> & {
+  readonly no?: string | undefined;
   /** The current state. */
   readonly environment: EnvironmentView;
   /** The revision at which the user began the action. The dialog cannot be confirmed at any other revision. */
@@ -20,12 +21,15 @@ type GuardedQuestionProps = Omit<ComponentProps<typeof Question>, "no" | "onYes"
 };
 
 export function GuardedQuestion(props: GuardedQuestionProps): JSX.Element {
-  const { environment, seen, impact, isPossible = true, onYes, children, ...question } = props;
-  const isOutdated = environment.revision !== seen;
+  const { environment, seen, impact, no = "Cancel", isPossible = true, onYes, children, ...question } = props;
+  const [opened] = useState(environment);
+  const warnings = warningsOf(environment, impact);
+  // The revision does not change when a deployment ends without going live, so also compare the work that the dialog names.
+  const isOutdated = environment.revision !== seen || warnings.join() !== warningsOf(opened, impact).join();
   return (
     <Question
       {...question}
-      no="Cancel"
+      no={no}
       isPossible={isPossible && !isOutdated}
       onYes={(reason) => onYes({ ifRevision: seen }, reason)}
     >
@@ -36,7 +40,7 @@ export function GuardedQuestion(props: GuardedQuestionProps): JSX.Element {
         </p>
       )}
       {children}
-      {warningsOf(environment, impact).map((warning) => (
+      {warnings.map((warning) => (
         <p key={warning} class="notice retry">
           <Name>{warning}</Name>
         </p>
@@ -50,6 +54,8 @@ export type GuardedAction = {
   /** The label of the button that confirms the action. */
   readonly yes: string;
   readonly description: string;
+  /** The label of the button that closes the dialog. Default: "Cancel". */
+  readonly no?: string;
   readonly impact: Impact;
   /** If true, the action needs confirmation even if nothing is in flight. */
   readonly alwaysAsks?: boolean;
@@ -76,6 +82,7 @@ export function useGuard(environment: EnvironmentView): Guarded {
         seen={asked.seen}
         title={asked.title}
         yes={asked.yes}
+        no={asked.no}
         impact={asked.impact}
         onYes={asked.run}
         onEnd={() => setAsked(undefined)}

@@ -7,7 +7,7 @@ import { ForRole } from "../frame/role.tsx";
 import { useEnvironmentDeed } from "../frame/session.ts";
 import { isBusy } from "../parts/doing.tsx";
 import { At } from "../parts/times.tsx";
-import { readEnvironment } from "./actions.ts";
+import { LIFTING_HOLD, readEnvironment } from "./actions.ts";
 import { useGuard } from "./guard.tsx";
 
 const STILL_HELD = "A deployment that is already Held goes live only if you promote it.";
@@ -26,8 +26,12 @@ export function Held({ project, environment }: HeldProps): JSX.Element {
       description: STILL_HELD,
       impact: { deployments: "released" },
       run: (guard) =>
-        perform("Lifting the hold", (api) => api.unpin(place, guard), {
-          check: async (api) => (await readEnvironment(api, place))?.held === undefined,
+        perform(LIFTING_HOLD, (api) => api.unpin(place, guard), {
+          check: async (api) => {
+            const now = (await readEnvironment(api, place))?.held;
+            // A new hold does not show whether the earlier hold was lifted.
+            return now === undefined || (now.at !== held?.at && "unverified");
+          },
           reportsSuccess: true,
           note: STILL_HELD,
         }),

@@ -283,6 +283,95 @@ describe("switching versions in the dashboard", IN_BROWSER, () => {
     await says(page, "Rolling back to #2 was cancelled. The live version is #3.");
   });
 
+  for (const where of ["project", "deployment"]) {
+    test(`Cancel request on the ${where} page names the promotion that resumes`, async () => {
+      await api.rollBack({ project });
+      await harness.world.advance("10m");
+      for (const id of [versions[0], versions[2]]) region().slow.add(id);
+      api.promote(versions[2]).catch(() => undefined);
+      await untilStarting(versions[2]);
+      api.rollBack({ project }, { to: versions[0] }).catch(() => undefined);
+      await untilStarting(versions[0]);
+      const page = await harness.open(
+        where === "project" ? `/projects/${project}` : `/deployments/${versions[0]}`,
+      );
+      await page.getByRole("button", { name: "Cancel request" }).last().click();
+      await page
+        .getByRole("dialog")
+        .getByText(/^The promotion .* After the cancellation/)
+        .waitFor();
+      await press(page.getByRole("dialog"), "Cancel request");
+      await says(page, "Cancelling the request succeeded.");
+      finishStart(versions[2]);
+      await until(async () => (await live()) === versions[2], "the promotion");
+    });
+  }
+
+  test("cancelling a deployment names the earlier rollback, and survives a step of the build", async () => {
+    await slowRollback();
+    const id = await upload();
+    region().slow.add(id);
+    const page = await harness.open(`/deployments/${id}`);
+    await press(page, "Cancel");
+    await page
+      .getByRole("dialog")
+      .getByText(/^The rollback .* After the cancellation/)
+      .waitFor();
+    await finishUpload(id);
+    await untilStarting(id);
+    await press(page.getByRole("dialog"), "Cancel deployment");
+    await says(page, "Cancelling the deployment succeeded.");
+  });
+
+  test("a delayed Cancel does not cancel a promotion of the deployment", async () => {
+    const id = await upload();
+    await api.rollBack({ project });
+    region().slow.add(id);
+    const page = await harness.open(`/deployments/${id}`);
+    await page.route("**/cancel", async (route) => {
+      await finishUpload(id);
+      await until(async () => (await api.deployment(id)).status === "stopped", "the hold");
+      api.promote(id).catch(() => undefined);
+      await untilStarting(id);
+      await route.continue();
+    });
+    await press(page, "Cancel");
+    await says(page, "Cancelling the deployment was rejected");
+    finishStart(id);
+    await until(async () => (await live()) === id, "the promotion");
+  });
+
+  test("Lift hold names the pending rollback, and then reports the new hold", async () => {
+    await upload();
+    await api.rollBack({ project });
+    region().slow.add(versions[0]);
+    api.rollBack({ project }).catch(() => undefined);
+    await untilStarting(versions[0]);
+    const page = await harness.open(`/projects/${project}`);
+    await press(page, "Lift hold");
+    await page
+      .getByRole("dialog")
+      .getByText(/The pending rollback .* will hold it/)
+      .waitFor();
+    await press(page.getByRole("dialog"), "Lift hold");
+    await says(page, "Lifting the hold succeeded.");
+    finishStart(versions[0]);
+    await says(page, "A rollback has set a new hold");
+    assert.equal(await page.getByText("Lifting the hold succeeded").count(), 0);
+  });
+
+  test("Lift hold cannot be confirmed after the deployment that it names becomes Held", async () => {
+    const id = await upload();
+    await api.rollBack({ project });
+    const page = await harness.open(`/projects/${project}`);
+    await press(page, "Lift hold");
+    const dialog = page.getByRole("dialog");
+    await dialog.getByText("Deployment #4 is in flight").waitFor();
+    await finishUpload(id);
+    await dialog.getByText("The environment has changed").waitFor();
+    assert.ok(await dialog.getByRole("button", { name: "Lift hold" }).isDisabled());
+  });
+
   test("Lift hold does not promise to release a deployment that a stop holds", async () => {
     await upload();
     await api.rollBack({ project });

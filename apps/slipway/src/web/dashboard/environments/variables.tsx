@@ -39,6 +39,7 @@ function Editor({ project, environment }: PlaceProps): JSX.Element {
   );
   const { deed, perform } = useDeed(`variables ${project} ${environment}`);
   const [note, setNote] = useState("");
+  const guard = { ifUnchangedSince: Math.max(0, ...(variables ?? []).map(({ changedAt }) => changedAt)) };
   const set = (event: SubmitEvent): void => {
     event.preventDefault();
     const form = event.target as HTMLFormElement;
@@ -52,8 +53,8 @@ function Editor({ project, environment }: PlaceProps): JSX.Element {
       sendFrom(
         form,
         name === ""
-          ? api.importVariables(place, { file: value, isSecret })
-          : api.setVariable(place, name, { value, isSecret }),
+          ? api.importVariables(place, { file: value, isSecret }, guard)
+          : api.setVariable(place, name, { value, isSecret }, guard),
       ).then((change) => setNote(change.note)),
     );
   };
@@ -67,7 +68,7 @@ function Editor({ project, environment }: PlaceProps): JSX.Element {
             variable={variable}
             isOff={isBusy(deed)}
             onRemove={() =>
-              perform(`Removing ${variable.name}`, (api) => api.removeVariable(place, variable.name), {
+              perform(`Removing ${variable.name}`, (api) => api.removeVariable(place, variable.name, guard), {
                 check: async (api) =>
                   (await api.variables(place)).every(({ name }) => name !== variable.name),
               })
@@ -78,10 +79,7 @@ function Editor({ project, environment }: PlaceProps): JSX.Element {
       {variables?.length === 0 && <NoVariables />}
       <ForRole needs="deploy">
         <form class="card setting" onSubmit={set}>
-          <label>
-            Name
-            <input name="name" autocomplete="off" autocapitalize="off" spellcheck={false} dir="ltr" />
-          </label>
+          <NameField />
           <label>
             Value
             <textarea name="value" rows={2} autocomplete="off" spellcheck={false} dir="ltr" />
@@ -98,6 +96,15 @@ function Editor({ project, environment }: PlaceProps): JSX.Element {
       <Doing deed={deed} />
       {note !== "" && <p class="soft">{note}</p>}
     </>
+  );
+}
+
+function NameField(): JSX.Element {
+  return (
+    <label>
+      Name
+      <input name="name" autocomplete="off" autocapitalize="off" spellcheck={false} dir="ltr" />
+    </label>
   );
 }
 

@@ -1,4 +1,5 @@
 /** Describes what an action does to the work in flight in its environment. */
+import type { RequestView } from "../../../operations/request-views.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
 import { requestText } from "../../../text/waiting.ts";
 
@@ -9,20 +10,23 @@ export type Impact = {
   readonly supersedes?: "requests" | "stop";
   /** The deployment that the action starts. The action does not override a request for the same deployment. */
   readonly target?: string | undefined;
+  /** The deployment that the action cancels, or whose requests it cancels. */
+  readonly cancels?: string;
 };
 
 const CONSEQUENCES = {
   superseded: "The redeployment supersedes it, even if it has newer code.",
   held: "It will be held, and goes live only if you promote it. If this action fails or is cancelled, no hold applies.",
-  resumed: "After the cancellation, it can go live automatically.",
   released: "Without the hold, it can go live automatically.",
 };
 
+const RESUMES = "After the cancellation, it can take effect.";
 const OVERRULED = "An earlier stop or promotion holds it, so it goes live only if you promote it.";
 
 export function warningsOf(environment: EnvironmentView, impact: Impact): readonly string[] {
   const { inFlight = [], requests = [], isStopping = false, held } = environment;
   const { deployments, supersedes, target } = impact;
+  if (impact.cancels !== undefined) return cancellationWarnings(environment, impact.cancels);
   const warnings: string[] = [];
   if (supersedes === "requests") {
     const others = requests.filter(({ deployment }) => deployment !== target);
@@ -35,12 +39,55 @@ export function warningsOf(environment: EnvironmentView, impact: Impact): readon
     warnings.push("A stop is in flight. This action supersedes it.");
   if (deployments !== undefined) {
     for (const { number, isOverruled = false } of inFlight) {
-      const isHeld = number <= (held?.upTo ?? 0);
-      const isAffected =
-        deployments === "released" ? isHeld : deployments !== "resumed" || !(isHeld || isOverruled);
-      const consequence = isOverruled && deployments !== "superseded" ? OVERRULED : CONSEQUENCES[deployments];
-      if (isAffected) warnings.push(`Deployment #${number} is in flight. ${consequence}`);
+      if (deployments === "released" && number > (held?.upTo ?? 0)) continue;
+      let consequence = CONSEQUENCES[deployments];
+      if (deployments === "released" && supersedes === undefined)
+        consequence =
+          pendingHold(environment, requests, number) ?? (isStopping ? holdBy("stop") : consequence);
+      if (isOverruled && deployments !== "superseded") consequence = OVERRULED;
+      warnings.push(`Deployment #${number} is in flight. ${consequence}`);
     }
   }
   return warnings;
+}
+
+/** Names the work that can resume after a cancellation. */
+function cancellationWarnings(environment: EnvironmentView, id: string): readonly string[] {
+  const { inFlight = [], requests = [], isStopping = false, held } = environment;
+  const position = requests.findLastIndex(({ deployment }) => deployment === id);
+  const own = inFlight.find((deployment) => deployment.id === id);
+  // Nothing waits for a restart that traffic has caused.
+  if (position === -1 && own === undefined) return [];
+  const earlier = requests.filter(({ afterNumber = 0 }, index) =>
+    own === undefined ? index < position : afterNumber < own.number,
+  );
+  const warnings = earlier.map(
+    (request) =>
+      `The ${requestText(request)} by ${request.actor} is in flight. ${request.deployment === id ? "This action also cancels it." : RESUMES}`,
+  );
+  if (isStopping) warnings.push(`A stop is in flight. ${RESUMES}`);
+  const remaining = requests.filter(({ deployment }) => deployment !== id);
+  for (const { number, isOverruled = false } of inFlight) {
+    if (isOverruled || number <= (held?.upTo ?? 0) || number >= (own?.number ?? Infinity)) continue;
+    const consequence =
+      pendingHold(environment, remaining, number) ?? "After the cancellation, it can go live automatically.";
+    warnings.push(`Deployment #${number} is in flight. ${consequence}`);
+  }
+  return warnings;
+}
+
+/** Describes the hold that one of the requests will set on a deployment. A request for the live version sets no hold. */
+function pendingHold(
+  { live }: EnvironmentView,
+  requests: readonly RequestView[],
+  number: number,
+): string | undefined {
+  const request = requests.findLast(
+    ({ deployment, afterNumber = 0 }) => deployment !== live && number <= afterNumber,
+  );
+  return request && holdBy(requestText(request));
+}
+
+function holdBy(request: string): string {
+  return `The pending ${request} will hold it. It can go live automatically only if that request fails or is cancelled.`;
 }
