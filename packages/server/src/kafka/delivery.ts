@@ -141,19 +141,30 @@ export class Delivery {
   }
 
   /** Stores a failure at `offset`, together with the position at which its partition continues. */
-  async skip(offset: bigint, next: Place, reason: string, signal: AbortSignal): Promise<void> {
+  skip(offset: bigint, next: Place, reason: string, signal: AbortSignal): Promise<void> {
+    return this.noteFailure(next.partition, offset, reason, signal, [this.#position(next)]);
+  }
+
+  /** Stores a failure and `changes` in one record. */
+  async noteFailure(
+    partition: number,
+    offset: bigint,
+    reason: string,
+    signal: AbortSignal,
+    changes: readonly DocumentChange[] = [],
+  ): Promise<void> {
     const { engine, subscription, onFailure } = this.#parts;
     const { failures } = this.#progress;
     const failure = {
       number: (failures.get(engine.tables, NEWEST)?.number ?? 0) + 1,
       topic: subscription.topic,
-      partition: next.partition,
+      partition,
       offset: String(offset),
       at: iso(engine.now()),
       message: shortText(reason, MESSAGE_LENGTH_MAX),
     };
     const kept = [failure.number % FAILURES_KEPT, NEWEST].map((name) => failures.change(name, failure));
-    const rejection = await this.#propose(KEEP, [this.#position(next), ...kept], signal);
+    const rejection = await this.#propose(KEEP, [...changes, ...kept], signal);
     if (rejection !== undefined) throw rejection;
     engine.whenDurable(
       () => onFailure(failure),

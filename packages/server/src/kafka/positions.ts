@@ -25,8 +25,9 @@ export async function loadPositions(
   const { positions } = progressOf(subscription.id);
   if (positions.get(engine.tables, 0) === undefined) {
     const places = await firstPlaces(session, consumption, isCreating);
-    await delivery.moveTo(places, signal);
+    // The failures come first. A crash in between then repeats a failure instead of losing it.
     await noteChangedOffsets(session, places);
+    await delivery.moveTo(places, signal);
   }
   const stored = layout.leaders.map((_, partition) => positions.get(engine.tables, partition));
   // Everything in a later partition, or in a recreated topic, is newer than the subscription.
@@ -86,7 +87,7 @@ async function noteChangedOffsets(session: Session, places: readonly Place[]): P
     if (inherited === place.offset) continue;
     const effect = place.offset > inherited ? "were skipped" : "are read again";
     const reason = `The previous subscription stopped at this offset, but the group's offset has changed to ${place.offset}. The records in between ${effect}`;
-    await delivery.skip(inherited, place, reason, signal);
+    await delivery.noteFailure(place.partition, inherited, reason, signal);
   }
 }
 
