@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { service, TerminalError, type Context } from "@holdfast/sdk";
+import { PauseError, service, TerminalError, type Context } from "@holdfast/sdk";
 import { createTestEngine } from "@holdfast/server/testing";
 import { until } from "@holdfast/testkit";
 import { stepCountIs, tool } from "ai";
@@ -57,4 +57,65 @@ for (const method of ["generateText", "streamText"] as const)
           await assert.rejects(handle.attach(), event === "cancellation" ? /Cancelled/ : /over budget/);
           assert.equal(payments, expected);
         });
+
+    /** Starts an agent whose model requests one payment. With `isInvalid`, the call names a tool that does not exist. */
+    async function start(settingsOf: (ctx: Context) => object, isInvalid = false) {
+      const runs: string[] = [];
+      const model = scriptedModel([toolCall(isInvalid ? "pya" : "pay")], ["Done."]);
+      const pay = tool({ inputSchema: z.object({}), execute: () => runs.push("pay") });
+      const run = async (ctx: Context) => {
+        const settings = { model, tools: { pay }, prompt: "Hi", stopWhen: stepCountIs(5) };
+        return (await durable(ctx)[method]({ ...settings, ...settingsOf(ctx) })).text;
+      };
+      const agent = service("agent", { run });
+      const engine = await createTestEngine({ services: [agent], replay: "always", log() {} });
+      const handle = await engine.send(agent.run);
+      const status = () => engine.describe(handle.invocationId)?.status;
+      return { handle, runs, status, [Symbol.asyncDispose]: () => engine.close() };
+    }
+
+    for (const name of ["onToolExecutionStart", "repairToolCall"])
+      it(`pauses after a PauseError in ${name}`, async () => {
+        const pause = () => Promise.reject(new PauseError("needs review"));
+        await using agent = await start(() => ({ [name]: pause }), name === "repairToolCall");
+        await until(() => agent.status() === "paused" || agent.status() === "completed");
+        assert.deepEqual([agent.status(), agent.runs], ["paused", []]);
+      });
+
+    for (const outcome of ["a repaired call", "an ordinary error", "a terminal error"])
+      it(`handles ${outcome} from repairToolCall`, async () => {
+        const repairToolCall = async ({ toolCall: call }) => {
+          if (outcome === "a repaired call") return { ...call, toolName: "pay" };
+          throw outcome === "a terminal error" ? new TerminalError("over budget") : new Error("no repair");
+        };
+        await using agent = await start(() => ({ repairToolCall }), true);
+        if (outcome === "a terminal error") await assert.rejects(agent.handle.attach(), /over budget/);
+        else assert.equal(await agent.handle.attach(), "Done.");
+        assert.deepEqual(agent.runs, outcome === "a repaired call" ? ["pay"] : []);
+      });
+
+    it("ends the call after a cancellation that a callback has caught", async () => {
+      let isWaiting = false;
+      await using agent = await start((ctx) => ({
+        onToolExecutionStart: () =>
+          ctx.run("save", ({ signal }) => ((isWaiting = true), hang(signal))).catch(() => {}),
+      }));
+      await until(() => isWaiting);
+      await agent.handle.act("cancel");
+      await assert.rejects(agent.handle.attach(), /Cancelled/);
+      assert.deepEqual(agent.runs, []);
+    });
+
+    it("runs a tool that is a class instance", async () => {
+      const payments: number[] = [];
+      class Pay {
+        readonly inputSchema = z.object({});
+        readonly #amount = 5;
+        execute() {
+          return payments.push(this.#amount);
+        }
+      }
+      await using agent = await start(() => ({ tools: { pay: new Pay() } }));
+      assert.deepEqual([await agent.handle.attach(), payments], ["Done.", [5]]);
+    });
   });

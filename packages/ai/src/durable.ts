@@ -197,10 +197,7 @@ export class DurableCall {
     result._internal = { generateId: () => `${prefix}-${ids++}` };
     if (tools !== undefined)
       result.tools = Object.fromEntries(
-        Object.entries(tools).map(([name, tool]) => [
-          name,
-          this.#tool(name, watchCallbacks(tool, this.#report)),
-        ]),
+        Object.entries(tools).map(([name, tool]) => [name, this.#tool(name, tool)]),
       );
     if (prepareStep !== undefined)
       result.prepareStep = async (input) => {
@@ -253,7 +250,9 @@ export class DurableCall {
 
   #tool(toolName: string, tool: ToolSet[string]): ToolSet[string] {
     const { execute } = tool;
-    if (execute === undefined) return tool;
+    // The copy has no inherited methods or private fields, so `execute` is called on the original.
+    const watched = watchCallbacks(tool, this.#report);
+    if (execute === undefined) return watched;
     const { toolSteps = {} } = this.#options;
     const given = Object.hasOwn(toolSteps, toolName) ? toolSteps[toolName] : undefined;
     const durably = async (input: unknown, options: Parameters<typeof execute>[1]): Promise<unknown> => {
@@ -290,7 +289,7 @@ export class DurableCall {
         throw error;
       }
     };
-    return { ...tool, execute: durably } as ToolSet[string];
+    return { ...watched, execute: durably } as ToolSet[string];
   }
 }
 
