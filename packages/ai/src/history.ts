@@ -64,6 +64,8 @@ export function storedAnswer(submission: Submission, entries: readonly UIMessage
   if (submission.type !== "replace") return undefined;
   const messages = messagesOf(entries);
   const index = messages.findIndex((message) => isSame(message, submission.message));
+  const isReplaced = index === -1 && entries.some((entry) => isSame(entry, submission.message));
+  if (isReplaced && submission.isRetry === true) throw conflict("This message was edited or removed");
   const [answer, next] = index === -1 ? [] : messages.slice(index + 1);
   if (next !== undefined || answer?.role === "user") throw conflict("The chat has later messages");
   return answer;

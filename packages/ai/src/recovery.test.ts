@@ -52,6 +52,25 @@ describe("a page that submits a stored message again", () => {
       else assert.deepEqual(tab.shown, PAID);
       assert.deepEqual([(await harness.tab()).shown.slice(0, 2), harness.runs], [PAID, ["pay"]]);
     });
+
+  for (const source of ["loaded", "submitted"])
+    it(`cannot retry a ${source} message that another tab has edited`, async () => {
+      const reject = () => Promise.reject(new TerminalError("rejected"));
+      const paying = [[toolCall("pay")], ["Paid."]];
+      await using harness = await open(scriptedModel([reject], ...paying, ...paying));
+      const first = await harness.tab();
+      await first.sendMessage({ text: "Hello" });
+      const messageId = first.messages[0].id;
+      first.messages = first.messages.slice(0, 1);
+      const [stale, editor] = [source === "loaded" ? await harness.tab() : first, await harness.tab()];
+      await editor.sendMessage({ text: "Hi", messageId });
+      await stale.sendMessage();
+      assert.match(stale.error?.message ?? "", /was edited or removed/);
+      assert.deepEqual([(await harness.tab()).shown, harness.runs], [PAID, ["pay"]]);
+      // An edit that restores the earlier text is not a retry.
+      await editor.sendMessage({ text: "Hello", messageId });
+      assert.deepEqual((await harness.tab()).shown, ["Hello", PAID[1]]);
+    });
 });
 
 describe("the history", () => {

@@ -50,6 +50,8 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   readonly #submissions = new Map<string, Submission>();
   /** The IDs of the user messages whose submission the route has not confirmed. */
   readonly #unsent = new Set<string>();
+  /** The JSON of the last user message that was loaded or submitted, by chat. It distinguishes a retry from an edit. */
+  readonly #lastMessages = new Map<string, string>();
 
   constructor(options: ChatTransportOptions = {}) {
     this.#options = options;
@@ -62,6 +64,8 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
       { type: "messages" },
     );
     this.#versions.set(chatId, stored.version);
+    const last = stored.messages.findLast(({ role }) => role === "user");
+    if (last !== undefined) this.#lastMessages.set(chatId, JSON.stringify(last));
     return stored.messages;
   }
 
@@ -71,7 +75,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   }
 
   async sendMessages(options: SendOptions<Message>): Promise<ReadableStream<UIMessageChunk>> {
-    const submission = submissionOf(options, this.#unsent);
+    const submission = submissionOf(options, this.#unsent, this.#lastMessages.get(options.chatId));
     const messages = submission.type === "respond" ? [] : [...(submission.unsent ?? []), submission.message];
     for (const { id } of messages) this.#unsent.add(id);
     this.#submissions.set(options.chatId, submission);
@@ -80,6 +84,8 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
       submission,
     });
     for (const { id } of messages) this.#unsent.delete(id);
+    if (submission.type !== "respond")
+      this.#lastMessages.set(options.chatId, JSON.stringify(submission.message));
     return this.#stream(options, [], invocationId, () => {
       if (this.#submissions.get(options.chatId) === submission) this.#submissions.delete(options.chatId);
     });
@@ -166,6 +172,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
 function submissionOf(
   { trigger, messageId, messages }: SendOptions<UIMessage>,
   unsentIds: ReadonlySet<string>,
+  lastMessageJson: string | undefined,
 ): Submission {
   const message = messages.at(-1);
   if (message === undefined) throw new Error("The chat has no message to submit.");
@@ -174,9 +181,10 @@ function submissionOf(
     const content = unsent.length === 0 ? { message } : { message, unsent };
     if (trigger === "submit-message" && messageId === undefined)
       return { id: `append:${message.id}`, type: "append", ...content };
-    // An edit and a retry both pass a message ID. The server distinguishes them by comparing the message.
+    // An edit and a retry both pass a message ID. The server compares the message, but another tab may have edited its copy.
+    const isRetry = JSON.stringify(message) === lastMessageJson;
     const type = trigger === "submit-message" ? "replace" : "regenerate";
-    return { id: `${type}:${randomId()}`, type, ...content };
+    return { id: `${type}:${randomId()}`, type, isRetry, ...content };
   }
   const stepStart = message.parts.findLastIndex(({ type }) => type === "step-start");
   const responses = message.parts.slice(stepStart + 1).flatMap((part): ToolResponse[] => {

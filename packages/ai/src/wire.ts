@@ -21,6 +21,8 @@ export type Submission = { readonly id: string } & (
       readonly message: UIMessage;
       /** Earlier messages on the page whose submission has failed. */
       readonly unsent?: readonly UIMessage[];
+      /** True if the page has not changed the message since it loaded or submitted it. */
+      readonly isRetry?: boolean;
     }
   | {
       /** Continues an answer that is waiting for the user, has failed or was stopped. */
