@@ -84,8 +84,9 @@ export function chat(
     ),
     latest: shared(READ, async (ctx: SharedContext): Promise<Latest> => {
       const history = ctx.state.list<UIMessage>(HISTORY);
-      const version = await history.length();
+      // An answer can complete between two reads. In the other order, a page would get neither its invocation nor its result.
       const open = await ctx.state.get<Open>(OPEN);
+      const version = await history.length();
       const [message] = await history.read({ from: open?.index ?? Math.max(0, version - 1), limit: 1 });
       const unfinished = await ctx.state.get<Unfinished>(UNFINISHED);
       return {
