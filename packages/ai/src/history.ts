@@ -7,7 +7,7 @@ import { isToolUIPart, type UIMessage } from "ai";
 
 import { checkSize } from "./message-size.ts";
 import { UNKNOWN_OUTCOME } from "./provider-error.ts";
-import { countSteps, type Submission, type ToolResponse } from "./wire.ts";
+import { countSteps, type Submission, type ToolResponse, type ToolResponses } from "./wire.ts";
 
 type Part = UIMessage["parts"][number];
 
@@ -45,7 +45,24 @@ export function entriesFor(submission: Submission, entries: readonly UIMessage[]
     throw conflict("This message has already been submitted");
   // Providers reject a prompt that has a tool call without a result.
   if (last === undefined || !last.parts.some(isOpen)) return messages;
-  return [closeTools(last, "The user sent another message."), ...messages];
+  return [closeTools(withResults(last, submission.results), "The user sent another message."), ...messages];
+}
+
+/** Adds the results of the tools that have run in the browser. */
+function withResults(message: UIMessage, results: ToolResponses | undefined): UIMessage {
+  if (results?.messageId !== message.id || results.steps !== countSteps(message)) return message;
+  const { responses } = results;
+  const hasResult = (part: Part): boolean =>
+    isToolUIPart(part) &&
+    isPending(part) &&
+    part.state === "input-available" &&
+    responses.some(({ toolCallId }) => toolCallId === part.toolCallId);
+  const completed = {
+    ...message,
+    parts: message.parts.map((part) => (hasResult(part) ? responded(part, responses) : part)),
+  };
+  checkSize(completed);
+  return completed;
 }
 
 /** True if a stored entry is the given user message, without changes. */

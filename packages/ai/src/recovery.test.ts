@@ -73,6 +73,53 @@ describe("a page that submits a stored message again", () => {
     });
 });
 
+/** Returns a fetch function that fails the submissions that `isLost` selects, before or after they arrive. */
+function losing(harness, isLost, hasArrived) {
+  return async (url, init) => {
+    const { type, submission } = JSON.parse(init.body);
+    if (type !== "submit" || !isLost(submission)) return harness.fetch(url, init);
+    if (hasArrived) await harness.fetch(url, init);
+    return new Response("The session has expired.", { status: 401 });
+  };
+}
+
+describe("a page whose submission has failed", () => {
+  it("cannot retry the message after another tab has edited it", async () => {
+    const paying = [[toolCall("pay")], ["Paid."]];
+    await using harness = await open(scriptedModel(["Hello."], ...paying, ...paying));
+    const stale = await harness.tab(
+      {},
+      losing(harness, ({ type }) => type === "append", true),
+    );
+    await stale.sendMessage({ text: "Hello" });
+    await until(async () => (await harness.latest()).version === 2);
+    await (await harness.tab()).sendMessage({ text: "Hi", messageId: stale.messages[0].id });
+    await stale.sendMessage();
+    assert.match(stale.error.message, /was edited or removed/);
+    assert.deepEqual([(await harness.tab()).shown, harness.runs], [PAID, ["pay"]]);
+  });
+
+  it("stores the result of a browser's tool with the next message", async () => {
+    await using harness = await open(
+      scriptedModel([toolCall("wallet")], ["Done."]),
+      {},
+      { wallet: tool({ inputSchema }) },
+    );
+    const tab = await harness.tab(
+      {},
+      losing(harness, ({ type }) => type === "respond", false),
+    );
+    await tab.sendMessage({ text: "Hi" });
+    await tab.addToolOutput({ tool: "wallet", toolCallId: "wallet", output: "charged" });
+    await tab.sendMessage();
+    assert.equal(tab.error.message, "The session has expired.");
+    await tab.sendMessage({ text: "Next" });
+    const { shown, messages } = await harness.tab();
+    assert.deepEqual(shown, ["Hi", "[wallet output-available]", "Next", "Done."]);
+    assert.equal(messages[1].parts.at(-1).output, "charged");
+  });
+});
+
 describe("the history", () => {
   for (const callback of ["prepareStep", "toModelOutput", "onStepEnd"])
     for (const Failure of [Error, TerminalError])

@@ -11,6 +11,7 @@ import {
   type Rejected,
   type Submission,
   type ToolResponse,
+  type ToolResponses,
 } from "./wire.ts";
 
 /** Options of `HoldfastChatTransport`. */
@@ -31,6 +32,8 @@ const RETRY_MS_MIN = 100;
 const RETRY_MS_MAX = 3_000;
 /** About a minute. */
 const FAILURES_MAX = 24;
+/** In characters of JSON. Large results of the server's own tools must not make a message exceed the request limit. */
+const RESULTS_LENGTH_MAX = 500_000;
 
 /** A response that a retry would not change. */
 class RejectedError extends Error {}
@@ -78,14 +81,15 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     const submission = submissionOf(options, this.#unsent, this.#lastMessages.get(options.chatId));
     const messages = submission.type === "respond" ? [] : [...(submission.unsent ?? []), submission.message];
     for (const { id } of messages) this.#unsent.add(id);
+    // A submission can be accepted although its response is lost.
+    if (submission.type !== "respond")
+      this.#lastMessages.set(options.chatId, JSON.stringify(submission.message));
     this.#submissions.set(options.chatId, submission);
     const { invocationId } = await this.#json<{ invocationId: string }>(options, {
       type: "submit",
       submission,
     });
     for (const { id } of messages) this.#unsent.delete(id);
-    if (submission.type !== "respond")
-      this.#lastMessages.set(options.chatId, JSON.stringify(submission.message));
     return this.#stream(options, [], invocationId, () => {
       if (this.#submissions.get(options.chatId) === submission) this.#submissions.delete(options.chatId);
     });
@@ -178,7 +182,7 @@ function submissionOf(
   if (message === undefined) throw new Error("The chat has no message to submit.");
   if (message.role !== "assistant") {
     const unsent = messages.slice(0, -1).filter(({ id }) => unsentIds.has(id));
-    const content = unsent.length === 0 ? { message } : { message, unsent };
+    const content = { message, ...(unsent.length === 0 ? {} : { unsent }), ...resultsIn(messages) };
     if (trigger === "submit-message" && messageId === undefined)
       return { id: `append:${message.id}`, type: "append", ...content };
     // An edit and a retry both pass a message ID. The server compares the message, but another tab may have edited its copy.
@@ -186,6 +190,21 @@ function submissionOf(
     const type = trigger === "submit-message" ? "replace" : "regenerate";
     return { id: `${type}:${randomId()}`, type, isRetry, ...content };
   }
+  // The history rejects a second response. With a fixed ID, a rejected or stopped response would block the next one.
+  return { id: `respond:${randomId()}`, type: "respond", ...responsesIn(message) };
+}
+
+/** Returns the tool results in the last step of the previous answer. The page may have added them without submitting them. */
+function resultsIn(messages: readonly UIMessage[]): { readonly results?: ToolResponses } {
+  const answer = messages.findLast(({ role }) => role === "assistant");
+  if (answer === undefined) return {};
+  const all = responsesIn(answer);
+  const responses = all.responses.filter(({ approved }) => approved === undefined);
+  const isSent = responses.length > 0 && JSON.stringify(responses).length <= RESULTS_LENGTH_MAX;
+  return isSent ? { results: { ...all, responses } } : {};
+}
+
+function responsesIn(message: UIMessage): ToolResponses {
   const stepStart = message.parts.findLastIndex(({ type }) => type === "step-start");
   const responses = message.parts.slice(stepStart + 1).flatMap((part): ToolResponse[] => {
     if (!("toolCallId" in part)) return [];
@@ -196,9 +215,7 @@ function submissionOf(
       ? [{ toolCallId, output, errorText }]
       : [];
   });
-  const steps = countSteps(message);
-  // The history rejects a second response. With a fixed ID, a rejected or stopped response would block the next one.
-  return { id: `respond:${randomId()}`, type: "respond", messageId: message.id, steps, responses };
+  return { messageId: message.id, steps: countSteps(message), responses };
 }
 
 /** Browsers provide `crypto.randomUUID` only in secure contexts. */

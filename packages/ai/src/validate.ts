@@ -21,23 +21,11 @@ export function readAction(body: unknown): Action & { readonly chatId: string } 
 }
 
 export function readSubmission(value: unknown): Submission {
-  const { id, type, message, unsent = [], messageId, steps, responses } = fields(value, "The submission");
+  const { id, type, message, unsent = [], results } = fields(value, "The submission");
   check(typeof id === "string" && /^[\x21-\x7e]{1,300}$/.test(id), "The submission has an invalid ID");
-  if (type === "respond") {
-    checkId(messageId, "messageId");
-    check(Number.isSafeInteger(steps), "steps must be an integer");
-    check(Array.isArray(responses), "responses must be an array");
-    for (const response of responses) {
-      const {
-        toolCallId,
-        approved = false,
-        reason = "",
-        errorText = "",
-      } = fields(response, "A tool response");
-      const isValid = [toolCallId, reason, errorText].every((text) => typeof text === "string");
-      check(isValid && typeof approved === "boolean", "A tool response has a field of the wrong type");
-    }
-  } else {
+  if (type === "respond") readResponses(value);
+  else {
+    if (results !== undefined) readResponses(results);
     check(
       type === "append" || type === "replace" || type === "regenerate",
       "The submission has an unknown type",
@@ -46,6 +34,18 @@ export function readSubmission(value: unknown): Submission {
     for (const each of [...(unsent as unknown[]), message]) readMessage(fields(each, "The message"));
   }
   return value as Submission;
+}
+
+function readResponses(value: unknown): void {
+  const { messageId, steps, responses } = fields(value, "The tool responses");
+  checkId(messageId, "messageId");
+  check(Number.isSafeInteger(steps), "steps must be an integer");
+  check(Array.isArray(responses), "responses must be an array");
+  for (const response of responses) {
+    const { toolCallId, approved = false, reason = "", errorText = "" } = fields(response, "A tool response");
+    const isValid = [toolCallId, reason, errorText].every((text) => typeof text === "string");
+    check(isValid && typeof approved === "boolean", "A tool response has a field of the wrong type");
+  }
 }
 
 function readMessage({ id, role, parts }: Fields): void {

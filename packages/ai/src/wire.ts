@@ -10,6 +10,14 @@ export interface ToolResponse {
   readonly errorText?: string | undefined;
 }
 
+/** The responses to the tool calls in the last step of an answer. */
+export interface ToolResponses {
+  readonly messageId: string;
+  /** The `countSteps` of the message that the user has seen. A provider may reuse a tool call ID in a later step. */
+  readonly steps: number;
+  readonly responses: readonly ToolResponse[];
+}
+
 /** Starts an answer. Submissions with the same `id` share one invocation. */
 export type Submission = { readonly id: string } & (
   | {
@@ -21,17 +29,15 @@ export type Submission = { readonly id: string } & (
       readonly message: UIMessage;
       /** Earlier messages on the page whose submission has failed. */
       readonly unsent?: readonly UIMessage[];
+      /** The tool results that the page shows in the previous answer. */
+      readonly results?: ToolResponses;
       /** True if the page has not changed the message since it loaded or submitted it. */
       readonly isRetry?: boolean;
     }
-  | {
+  | (ToolResponses & {
       /** Continues an answer that is waiting for the user, has failed or was stopped. */
       readonly type: "respond";
-      readonly messageId: string;
-      /** The `countSteps` of the message that the user has seen. A provider may reuse a tool call ID in a later step. */
-      readonly steps: number;
-      readonly responses: readonly ToolResponse[];
-    }
+    })
 );
 
 /** A request to the route. */
