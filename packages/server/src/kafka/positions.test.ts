@@ -9,11 +9,11 @@ import { consumptionOf } from "./properties.ts";
 import { FAILURES_KEPT, progressOf, START } from "./stored.ts";
 
 for (const recordsBeforeCrash of [0, 1, 2])
-  it(`reports every changed offset after a crash at record ${recordsBeforeCrash}`, async () => {
+  it(`reports the changed offsets of an old and an added partition after a crash at record ${recordsBeforeCrash}`, async () => {
     const documents = new Map();
     const store = ({ key, text }) => documents.set(documentKey(key), { text });
     const { start, failures } = progressOf("sub_1");
-    store(start.change(START, { final: { topicId: "t", offsets: ["2", "2"], isCommitted: true } }));
+    store(start.change(START, { final: { topicId: "t", offsets: ["2"], isCommitted: true } }));
     let records = 0;
     const engine = {
       tables: { documents },

@@ -80,13 +80,16 @@ async function firstPlaces(
  * group has the offsets that this server committed after the backup.
  */
 async function noteChangedOffsets(session: Session, places: readonly Place[]): Promise<void> {
-  const { engine, subscription, delivery, signal } = session;
+  const { engine, subscription, client, delivery, signal } = session;
   const { final } = progressOf(subscription.id).start.get(engine.tables, START) ?? {};
+  if (final === undefined) return;
+  const earliest = await client.offsets("earliest");
   for (const place of places) {
-    const inherited = BigInt(final?.offsets[place.partition] ?? place.offset);
+    // A partition that was added in between would start at its first record.
+    const inherited = BigInt(final.offsets[place.partition] ?? earliest[place.partition] ?? 0n);
     if (inherited === place.offset) continue;
     const effect = place.offset > inherited ? "were skipped" : "are read again";
-    const reason = `The previous subscription stopped at this offset, but the group's offset has changed to ${place.offset}. The records in between ${effect}`;
+    const reason = `Reading would have continued at this offset, but the group's offset has changed to ${place.offset}. The records in between ${effect}`;
     await delivery.noteFailure(place.partition, inherited, reason, signal);
   }
 }
