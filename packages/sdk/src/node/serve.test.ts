@@ -154,15 +154,17 @@ test("sends its instance id to an engine that requests it, and reports its execu
 test("reports to a restarted engine the attempts that are still open on its old connection", async () => {
   const endpoint = await start();
   const before = await dial(endpoint, "first life");
-  before.open(1, { service: "tested", handler: "waits", input: undefined });
+  // The step functions that other tests have left running in this process are reported too.
+  const invocationId = `inv_1${"7".repeat(33)}`;
+  before.open(1, { service: "tested", handler: "waits", input: undefined, invocationId });
   await before.ping();
   const told = async (engine: string): Promise<readonly string[]> => {
     const client = await dial(endpoint, engine);
     await until(() => client.frame(FrameType.AtWork) !== undefined);
     return decodeAtWork(client.frame(FrameType.AtWork)?.body ?? new Uint8Array(0)).invocationIds;
   };
-  assert.deepEqual(await told("first life"), []);
-  assert.equal((await told("second life")).length, 1);
+  assert.equal((await told("first life")).includes(invocationId), false);
+  assert.equal((await told("second life")).includes(invocationId), true);
 });
 
 test("accepts nothing from an engine after another server has taken over its log", async () => {

@@ -79,12 +79,20 @@ export class NativeClient {
   /** Opens a session for a first attempt. */
   open(
     session: number,
-    call: { readonly service: string; readonly handler: string; readonly input: unknown },
+    {
+      input,
+      ...target
+    }: {
+      readonly service: string;
+      readonly handler: string;
+      readonly input: unknown;
+      readonly invocationId?: string;
+    },
   ): void {
-    this.send(session, startOf({ service: call.service, handler: call.handler }), {
+    this.send(session, startOf(target), {
       type: MessageType.Input,
       headers: [],
-      value: encodeValue(call.input),
+      value: encodeValue(input),
     });
   }
 
