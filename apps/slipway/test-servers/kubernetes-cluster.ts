@@ -15,6 +15,8 @@ import { freePort } from "@holdfast/testkit";
 import { ServerProcess } from "./server-process.ts";
 
 const FOLDER = ".cache/slipway/kubernetes";
+/** The directory for Helm, Traefik and CoreDNS, relative to the home directory. */
+export const TOOLS_FOLDER = ".cache/slipway/kubernetes-tools";
 const PROGRAMS = [
   "etcd",
   "kube-apiserver",
@@ -27,9 +29,10 @@ const ISSUER = "https://kubernetes.default.svc";
 /** The API server accepts a token for this long after it expires. */
 const LEEWAY_SECONDS = 60;
 
-/** The search path for the cluster's programs: first the directory where `.ci/run` installs them, then PATH. */
+/** The search path for the cluster's programs: first the directories where `.ci/run` installs them, then PATH. */
 export const KUBERNETES_PATH = [
   join(homedir(), FOLDER, "bin"),
+  join(homedir(), TOOLS_FOLDER, "bin"),
   process.env["PATH"],
   "/usr/sbin",
   "/sbin",

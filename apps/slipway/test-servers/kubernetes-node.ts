@@ -2,7 +2,7 @@
  * A node that runs real pods, using a kubelet and containerd. It has its own mount namespace, PID namespace and cgroup, so
  * killing the node kills all its pods, as on a real machine. The pods' bridge is created in this process's network
  * namespace, which must be a separate one (own-network.ts). The node pulls from loopback registries without TLS, and from
- * registries that use the API server's certificate. There is no DNS.
+ * registries that use the API server's certificate. Pods can resolve names only after `startDns` (kubernetes-tools.ts).
  */
 
 import { execFileSync } from "node:child_process";
@@ -179,6 +179,8 @@ function kubeletSettings(cgroup: string, port: number) {
     oomScoreAdj: 0,
     makeIPTablesUtilChains: false,
     resolvConf: "",
+    clusterDNS: [OWN_ADDRESS],
+    clusterDomain: "cluster.local",
     volumePluginDir: "/var/lib/volume-plugins",
     nodeLeaseDurationSeconds: 8,
     // Never evict pods or delete images, however full the machine's disk is.
