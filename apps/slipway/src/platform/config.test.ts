@@ -25,6 +25,22 @@ describe("the settings", () => {
     assert.equal(commandFlags(readConfig({}, {}, "/repo")), "");
   });
 
+  it("schedule backups with the endpoint of the store, and reject an incomplete schedule", () => {
+    const backups = (given: GivenSettings) => readConfig(given, {}, "/repo").backups;
+    const backupTo = "s3://backups/team";
+    assert.equal(backups({}), undefined);
+    assert.deepEqual(backups({ backupTo }), { to: { address: backupTo }, everyMs: 86_400_000, keep: 7 });
+    assert.deepEqual(
+      backups({ backupTo, backupEvery: "6h", backupKeep: "28", storeEndpoint: "https://s3.example" }),
+      { to: { address: backupTo, endpoint: "https://s3.example" }, everyMs: 21_600_000, keep: 28 },
+    );
+    assert.throws(() => backups({ backupEvery: "6h" }), /require a destination/);
+    assert.throws(() => backups({ backupTo: "/var/backups" }), /--backup-to must have the form s3:/);
+    assert.throws(() => backups({ backupTo, backupKeep: "0" }), /must be a positive integer/);
+    for (const backupEvery of ["3600", "0s", "daily"])
+      assert.throws(() => backups({ backupTo, backupEvery }), /must be a duration/);
+  });
+
   it("add regions to the built-in ones", () => {
     const regions = (given?: string) =>
       readConfig(given === undefined ? {} : { regions: given }, { SLIPWAY_REGIONS: "lhr" }, "/repo").regions;

@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { resolve } from "node:path";
 
+import { parseDuration } from "@holdfast/sdk";
 import { shellWord } from "@holdfast/ui/text";
 import { parse } from "jsonc-parser";
 
@@ -51,6 +52,8 @@ export interface Config {
   readonly previewTags: readonly string[];
   /** The bucket. If undefined, sources, artifacts and images are stored in the data directory. */
   readonly store: BucketConfig | undefined;
+  /** The backup schedule. If undefined, Slipway creates backups only on request. */
+  readonly backups: BackupConfig | undefined;
   /** The container engine. If undefined, deployments with an image cannot run on this machine. */
   readonly containers: ContainerSettings | undefined;
   /** Additional regions, each a namespace in a cluster. */
@@ -67,6 +70,13 @@ export interface BucketConfig {
   readonly endpoint?: string;
   readonly region?: string;
   readonly credentialsFile?: string;
+}
+
+export interface BackupConfig {
+  readonly to: BucketConfig;
+  readonly everyMs: number;
+  /** The number of backups to keep. At least 1. */
+  readonly keep: number;
 }
 
 export class UsageError extends Error {
@@ -92,6 +102,8 @@ const REGION_NAME = /^[a-z][a-z0-9-]{0,30}$/;
 const PORT_MAX = 65_535;
 const HEALTH_TIMEOUT_S_MAX = 3_600;
 const INSTANCES_MAX_MAX = 100_000;
+const BACKUP_EVERY_MS = 24 * 3_600_000;
+const BACKUP_KEEP = 7;
 
 const LETS_ENCRYPT = "https://acme-v02.api.letsencrypt.org/directory";
 const TLS_PORT = whole("--tls-port N", "", { standard: 0, max: PORT_MAX });
@@ -198,6 +210,29 @@ export const SETTINGS = {
     "--store-credentials-file FILE",
     "file in the format of ~/.aws/credentials, read for every request; default: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
   ),
+  backupTo: text(
+    "--backup-to URL",
+    "s3://bucket/prefix for scheduled backups, with the endpoint, region and credentials of the store; default: none",
+  ),
+  backupEvery: {
+    flag: "--backup-every TIME",
+    variable: "SLIPWAY_BACKUP_EVERY",
+    help: "interval between scheduled backups; default: 1d",
+    read: (text: string) => {
+      const ms = /[a-z]/i.test(text) ? parseDuration(text) : undefined;
+      return ms !== undefined && ms >= 1_000 ? ms : undefined;
+    },
+    expected: 'a duration of at least one second, with a unit, such as "6h" or "1d"',
+    standard: undefined,
+  },
+  backupKeep: {
+    flag: "--backup-keep N",
+    variable: "SLIPWAY_BACKUP_KEEP",
+    help: `number of scheduled backups to keep; default: ${BACKUP_KEEP}`,
+    read: (text: string) => (/^[1-9]\d*$/.test(text) ? Number(text) : undefined),
+    expected: "a positive integer",
+    standard: undefined,
+  },
   containers: text(
     "--containers ADDRESS",
     "container engine that runs images: docker, podman, or unix:///path/to/engine.sock; default: none",
@@ -239,7 +274,7 @@ export function readConfig(given: GivenSettings, environment: Environment, cwd: 
     instancesMax: value("instancesMax", SETTINGS.instancesMax),
     previewTags: value("previewTags", SETTINGS.previewTags),
     ...registryConfig((name) => value(name, SETTINGS[name]), userFolder(environment, cwd)),
-    store: bucketConfig((name) => value(name, SETTINGS[name]), userFolder(environment, cwd)),
+    ...readBuckets(given, environment, cwd),
     containers: containersOf((name) => value(name, SETTINGS[name]), environment),
     kubernetes: clustersOf(
       value("kubernetes", SETTINGS.kubernetes),
@@ -339,29 +374,59 @@ function limitedTokensOf(given = "all"): Config["limitedTokens"] {
   throw new UsageError(`--limited-tokens is "${given}", but must be "all" or "images".`);
 }
 
-/** Reads the bucket settings. Error messages never quote the input, which may be a misplaced key. */
-function bucketConfig(
-  given: (name: `store${"" | "Endpoint" | "Region" | "CredentialsFile"}`) => string | undefined,
-  from: string,
-): BucketConfig | undefined {
-  const [address, endpoint, region] = [given("store"), given("storeEndpoint"), given("storeRegion")];
-  const file = given("storeCredentialsFile");
-  if (address === undefined) {
-    if ((endpoint ?? region ?? file) === undefined) return undefined;
+/** Reads the settings of the store and of scheduled backups. */
+function readBuckets(
+  given: GivenSettings,
+  environment: Environment,
+  cwd: string,
+): Pick<Config, "store" | "backups"> {
+  const value = <Value>(name: keyof typeof SETTINGS, setting: Setting<Value>): Value =>
+    readSetting(setting, given[name] ?? environment[setting.variable]);
+  const [store, to] = [value("store", SETTINGS.store), value("backupTo", SETTINGS.backupTo)];
+  const everyMs = value("backupEvery", SETTINGS.backupEvery);
+  const keep = value("backupKeep", SETTINGS.backupKeep);
+  const access = readBucketAccess(given, environment, cwd);
+  if ((store ?? to) === undefined && Object.keys(access).length > 0)
     throw new UsageError("The store settings require a bucket: --store s3://bucket/prefix");
-  }
-  if (!/^s3:\/\/[\w.-]+(?:\/+\w[\w.-]*)*\/*$/.test(address)) {
-    throw new UsageError(
-      "--store must have the form s3://bucket/prefix, with only letters, digits, dots and hyphens, and no credentials.\n" +
-        "For a store other than AWS, set its address with --store-endpoint.",
-    );
-  }
+  if (to === undefined && (everyMs ?? keep) !== undefined)
+    throw new UsageError("The backup settings require a destination: --backup-to s3://bucket/prefix");
+  return {
+    store: store === undefined ? undefined : { ...access, address: bucketAddress("--store", store) },
+    backups:
+      to === undefined
+        ? undefined
+        : {
+            to: { ...access, address: bucketAddress("--backup-to", to) },
+            everyMs: everyMs ?? BACKUP_EVERY_MS,
+            keep: keep ?? BACKUP_KEEP,
+          },
+  };
+}
+
+/** Validates a bucket URL. The error message never quotes the input, which may be a misplaced key. */
+export function bucketAddress(subject: string, address: string): string {
+  if (/^s3:\/\/[\w.-]+(?:\/+\w[\w.-]*)*\/*$/.test(address)) return address;
+  throw new UsageError(
+    `${subject} must have the form s3://bucket/prefix, with only letters, digits, dots and hyphens, and no credentials.\n` +
+      "For a store other than AWS, set its address with --store-endpoint.",
+  );
+}
+
+/** Reads the endpoint, region and credentials, which apply to every bucket. */
+export function readBucketAccess(
+  given: GivenSettings,
+  environment: Environment,
+  cwd: string,
+): Omit<BucketConfig, "address"> {
+  const [endpoint, region, file] = (["storeEndpoint", "storeRegion", "storeCredentialsFile"] as const).map(
+    (name) => readSetting(SETTINGS[name], given[name] ?? environment[SETTINGS[name].variable]),
+  );
+  const from = userFolder(environment, cwd);
   if (file !== undefined && !existsSync(resolve(from, file)))
     throw new UsageError(
       "--store-credentials-file: the file does not exist. Pass a path, not the key itself.",
     );
   return {
-    address,
     ...(endpoint === undefined ? {} : { endpoint }),
     ...(region === undefined ? {} : { region }),
     ...(file === undefined ? {} : { credentialsFile: resolve(from, file) }),
