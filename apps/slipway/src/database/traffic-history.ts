@@ -159,7 +159,8 @@ export class TrafficHistory {
 export function sumByInterval(samples: readonly TrafficSample[], stepMs: number): readonly TrafficSample[] {
   const sums = new Map<string, TrafficSample>();
   for (const sample of samples) {
-    const { environment } = sample;
+    const { environment, isFallback } = sample;
+    if (isFallback === true) continue;
     const at = sample.at - (sample.at % stepMs);
     const key = `${environment} ${at}`;
     const sum = sums.get(key) ?? { environment, at, ...emptyCounts() };

@@ -24,10 +24,36 @@ export interface TrafficSample extends TrafficCounts {
   readonly environment: string;
   /** A multiple of the interval's length, in epoch milliseconds. */
   readonly at: number;
+  /** Set for the requests of a route with a canary, for both the live version and the canary. */
+  readonly canary?: SampleVersion;
+  /**
+   * True if the sample counts failures of the canary that the edge proxy hid from clients by sending the requests to the live
+   * version. Another sample counts the responses, so the traffic history skips this one.
+   */
+  readonly isFallback?: true;
+}
+
+/** The version that a sample counts for during a canary release. */
+export interface SampleVersion {
+  /** See `EdgeCanary.step`. */
+  readonly step: string;
+  readonly region: string;
+  /** The live deployment or the canary. */
+  readonly deployment: string;
 }
 
 export function emptyCounts(): TrafficCounts {
   return { requests: 0, clientErrors: 0, serverErrors: 0, latency: [] };
+}
+
+/** Returns the bucket that holds a latency. */
+export function bucketOf(ms: number): number {
+  return Math.min(Math.max(0, Math.ceil(Math.log(ms / FIRST_MS) / Math.log(GROWTH))), BUCKETS - 1);
+}
+
+/** Returns the highest latency that a bucket holds, in milliseconds. */
+export function bucketEnd(bucket: number): number {
+  return FIRST_MS * GROWTH ** bucket;
 }
 
 /** Counts one request with its HTTP status and its latency in milliseconds. */
@@ -36,7 +62,7 @@ export function countRequest(counts: TrafficCounts, status: number, ms: number):
   if (status >= STATUS_SERVER_ERROR) counts.serverErrors += 1;
   else if (status >= STATUS_CLIENT_ERROR) counts.clientErrors += 1;
   const { latency } = counts;
-  const bucket = Math.min(Math.max(0, Math.ceil(Math.log(ms / FIRST_MS) / Math.log(GROWTH))), BUCKETS - 1);
+  const bucket = bucketOf(ms);
   while (latency.length <= bucket) latency.push(0);
   latency[bucket] = (latency[bucket] ?? 0) + 1;
 }

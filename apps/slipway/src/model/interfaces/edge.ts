@@ -14,6 +14,21 @@ export interface EdgeRoute {
   readonly port?: number;
   /** The text for the offline page, such as "The project is deleted on 3 May." */
   readonly reason?: string;
+  /**
+   * `request`: each request goes to the instance with the fewest requests in flight. `client`: a client stays with one
+   * instance. Default: `request` for gRPC calls, and `client` for all other requests.
+   */
+  readonly balance?: "request" | "client";
+  /** A second deployment that receives a share of the requests. It has no effect unless the route is open. */
+  readonly canary?: EdgeCanary;
+}
+
+export interface EdgeCanary {
+  readonly deployment: string;
+  /** An opaque ID of the measuring period. The edge proxy copies it into the traffic samples. */
+  readonly step: string;
+  /** The canary's share of each region's requests, from 0 to 100, by region name. A missing region has a share of 0. */
+  readonly percent: Readonly<Record<string, number>>;
 }
 
 /** The edge proxy's response for a host name. */
