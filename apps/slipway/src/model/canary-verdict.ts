@@ -1,0 +1,238 @@
+/** Compares a canary with the live version. docs/slipway/canary-analysis.md describes the rules and their error rates. */
+
+import { bucketEnd, bucketOf, percentile, type TrafficCounts } from "./traffic-counts.ts";
+
+export interface CanaryLimits {
+  /** How far the canary's server error rate may exceed the live version's, in percentage points. Must be positive. */
+  readonly errorIncrease: number;
+  /** How many times as long as the live version the canary may take to respond. At least 1. */
+  readonly latencyFactor: number;
+  /** The number of requests that each version needs before the canary can be healthy. */
+  readonly minRequests: number;
+}
+
+export const DEFAULT_CANARY_LIMITS: CanaryLimits = { errorIncrease: 1, latencyFactor: 1.5, minRequests: 100 };
+
+export type Verdict = "healthy" | "unhealthy" | "not-enough-data";
+
+export interface VersionEvidence {
+  readonly requests: number;
+  readonly serverErrors: number;
+  readonly clientErrors: number;
+  /** From 0 to 100. */
+  readonly serverErrorPercent: number;
+  readonly clientErrorPercent: number;
+  /** Latency percentiles in milliseconds. Absent if the version had no requests. */
+  readonly latency?: { readonly p50: number; readonly p90: number; readonly p99: number };
+}
+
+export interface Comparison {
+  readonly verdict: Verdict;
+  /** The explanation of the verdict, in complete sentences. */
+  readonly reason: string;
+  readonly live: VersionEvidence;
+  readonly canary: VersionEvidence;
+}
+
+/** A kind of bad request whose share must not be much higher in the canary than in the live version. */
+interface Check {
+  readonly name: string;
+  /** The number of bad requests of each version. */
+  readonly live: number;
+  readonly canary: number;
+  /** The tolerated increase of the share, from 0 to 1. */
+  readonly limit: number;
+  /** True if a short burst of bad requests must not cause a rollback. */
+  readonly toleratesBursts: boolean;
+  readonly finding: string;
+}
+
+interface Share {
+  readonly count: number;
+  readonly of: number;
+}
+
+/**
+ * The log-likelihood ratio that proves an increase above a limit. Chance reaches it in at most e^-10 of single comparisons,
+ * which leaves room for the repeated comparisons of a step.
+ */
+const PROOF_OF_HARM = 10;
+/** The log-likelihood ratio that rules out an increase of twice a limit. It corresponds to a confidence of 99%. */
+const PROOF_OF_HEALTH = 3;
+const CLIENT_ERROR_LIMIT = 0.1;
+/** The tolerated increase in the share of slow requests, at each percentile of the live version. */
+const SLOW_LIMITS = [
+  { percent: 50, limit: 0.1 },
+  { percent: 90, limit: 0.05 },
+  { percent: 99, limit: 0.025 },
+] as const;
+/** A smaller latency difference is irrelevant at any ratio. */
+const IRRELEVANT_MS = 5;
+/** The number of bad requests that a cold start or a single stall can explain at any traffic level. */
+const BURST_REQUESTS = 20;
+const SEARCH_ROUNDS = 60;
+
+/**
+ * Compares the requests that both versions have received since the start of a step. The caller may repeat the comparison as
+ * the counts grow and act on "unhealthy" at any time. The caller must accept "healthy" only at the end of the step.
+ *
+ * `progress` is the elapsed part of the step, from 0 to 1. Pass it for every comparison before the end of the step. Slow
+ * requests and client errors then make the canary unhealthy only if they would exceed the limit for the whole step. Without
+ * `progress`, an early comparison can mistake a cold start for a slow release.
+ */
+export function compareVersions(
+  live: TrafficCounts,
+  canary: TrafficCounts,
+  limits: Partial<CanaryLimits> = {},
+  progress = 1,
+): Comparison {
+  const {
+    errorIncrease = DEFAULT_CANARY_LIMITS.errorIncrease,
+    latencyFactor = DEFAULT_CANARY_LIMITS.latencyFactor,
+    minRequests = DEFAULT_CANARY_LIMITS.minRequests,
+  } = limits;
+  const result = (verdict: Verdict, reason: string): Comparison => ({
+    verdict,
+    reason,
+    live: evidenceOf(live),
+    canary: evidenceOf(canary),
+  });
+  const fewest = Math.min(live.requests, canary.requests);
+  const checks = fewest === 0 ? [] : checksOf(live, canary, errorIncrease, latencyFactor);
+  const failed = checks.find((check) => hasFailed(check, live.requests, canary.requests, progress));
+  if (failed !== undefined) return result("unhealthy", failed.finding);
+  const needed = Math.max(minRequests, 1);
+  if (fewest < needed) {
+    const version = canary.requests === fewest ? "canary" : "live version";
+    return result(
+      "not-enough-data",
+      `The ${version} has received ${fewest} of the ${needed} required requests.`,
+    );
+  }
+  const open = checks.find((check) => !hasPassed(check, live.requests, canary.requests));
+  if (open !== undefined)
+    return result("not-enough-data", `The comparison of ${open.name} is inconclusive. ${open.finding}`);
+  if (canary.serverErrors * 2 > canary.requests)
+    return result("not-enough-data", "Both versions fail most requests, so the comparison is inconclusive.");
+  return result("healthy", "The canary's error rates and latency are within the limits.");
+}
+
+/** Both versions must have at least one request. */
+function checksOf(
+  live: TrafficCounts,
+  canary: TrafficCounts,
+  errorIncrease: number,
+  latencyFactor: number,
+): readonly Check[] {
+  const errors = (
+    kind: "serverErrors" | "clientErrors",
+    name: string,
+  ): Omit<Check, "limit" | "toleratesBursts"> => ({
+    name,
+    live: live[kind],
+    canary: canary[kind],
+    finding: `The canary had ${name} in ${shareText(canary[kind], canary)}, and the live version in ${shareText(live[kind], live)}.`,
+  });
+  // A request that fails is often fast. If the canary fixes such requests, they can become slow or turn into client errors.
+  const fixed = (kind: "serverErrors" | "clientErrors"): number =>
+    Math.max(0, live[kind] / live.requests - canary[kind] / canary.requests);
+  // Shares of slow requests are compared instead of percentiles. A percentile jumps if it lies between two typical latencies.
+  const latencies = SLOW_LIMITS.map(({ percent, limit }): Check => {
+    const liveBucket = bucketOf(percentile(live, percent));
+    const liveMs = bucketEnd(liveBucket);
+    const canaryBucket = bucketOf(Math.max(liveMs * latencyFactor, liveMs + IRRELEVANT_MS));
+    const slow = { live: countAbove(live, liveBucket), canary: countAbove(canary, canaryBucket) };
+    return {
+      name: "latency",
+      ...slow,
+      limit: limit + fixed("serverErrors") + fixed("clientErrors"),
+      toleratesBursts: true,
+      finding:
+        `The canary took more than ${rounded(bucketEnd(canaryBucket))} ms for ${shareText(slow.canary, canary)}. ` +
+        `The live version took more than ${rounded(liveMs)} ms for ${shareText(slow.live, live)}.`,
+    };
+  });
+  return [
+    { ...errors("serverErrors", "server errors"), limit: errorIncrease / 100, toleratesBursts: false },
+    {
+      ...errors("clientErrors", "client errors"),
+      limit: CLIENT_ERROR_LIMIT + fixed("serverErrors"),
+      toleratesBursts: true,
+    },
+    ...latencies,
+  ];
+}
+
+/** Returns true if the increase is certainly above the limit. */
+function hasFailed(check: Check, liveRequests: number, canaryRequests: number, progress: number): boolean {
+  const { toleratesBursts } = check;
+  const live = { count: check.live, of: liveRequests };
+  const canary = { count: check.canary - (toleratesBursts ? BURST_REQUESTS : 0), of: canaryRequests };
+  const limit = toleratesBursts ? check.limit / Math.min(Math.max(progress, 0), 1) : check.limit;
+  return increaseOf(live, canary) > limit && evidenceAgainst(limit, live, canary) >= PROOF_OF_HARM;
+}
+
+/** Returns true if the measured increase is within the limit, and the true increase is certainly below twice the limit. */
+function hasPassed(check: Check, liveRequests: number, canaryRequests: number): boolean {
+  const live = { count: check.live, of: liveRequests };
+  const canary = { count: check.canary, of: canaryRequests };
+  const { limit } = check;
+  return increaseOf(live, canary) <= limit && evidenceAgainst(2 * limit, live, canary) >= PROOF_OF_HEALTH;
+}
+
+function increaseOf(live: Share, canary: Share): number {
+  return canary.count / canary.of - live.count / live.of;
+}
+
+/**
+ * Returns the log-likelihood ratio against the hypothesis that the canary's true share exceeds the live version's by exactly
+ * `increase`. Unlike a normal approximation, the ratio remains valid for small counts.
+ */
+function evidenceAgainst(increase: number, live: Share, canary: Share): number {
+  if (increase >= 1) return Infinity;
+  const ratioAt = (share: number): number => divergence(live, share) + divergence(canary, share + increase);
+  // The ratio is convex in the live version's true share, so a ternary search finds the share that fits the hypothesis best.
+  let [low, high] = [0, 1 - increase];
+  for (let round = 0; round < SEARCH_ROUNDS; round++) {
+    const third = (high - low) / 3;
+    if (ratioAt(low + third) < ratioAt(high - third)) high -= third;
+    else low += third;
+  }
+  return ratioAt((low + high) / 2);
+}
+
+/** Returns the log-likelihood ratio of the measured share against the true share `expected`. */
+function divergence({ count, of }: Share, expected: number): number {
+  const term = (seen: number, share: number): number => (seen === 0 ? 0 : seen * Math.log(seen / of / share));
+  return term(count, expected) + term(of - count, 1 - expected);
+}
+
+function countAbove({ latency }: TrafficCounts, bucket: number): number {
+  return latency.slice(bucket + 1).reduce((sum, count) => sum + count, 0);
+}
+
+function evidenceOf(counts: TrafficCounts): VersionEvidence {
+  const { requests, serverErrors, clientErrors } = counts;
+  return {
+    requests,
+    serverErrors,
+    clientErrors,
+    serverErrorPercent: percentOf(serverErrors, counts),
+    clientErrorPercent: percentOf(clientErrors, counts),
+    ...(requests > 0 && {
+      latency: { p50: percentile(counts, 50), p90: percentile(counts, 90), p99: percentile(counts, 99) },
+    }),
+  };
+}
+
+function shareText(count: number, counts: TrafficCounts): string {
+  return `${count} of ${counts.requests} requests (${percentOf(count, counts)}%)`;
+}
+
+function percentOf(count: number, { requests }: TrafficCounts): number {
+  return requests === 0 ? 0 : rounded((100 * count) / requests);
+}
+
+function rounded(value: number): number {
+  return Number(value.toPrecision(3));
+}
