@@ -105,6 +105,7 @@ export class Foreground {
       onWarning,
       localToken: token,
       limitedTokens: config.limitedTokens,
+      applications: config.applications,
       ...(config.apiHost === undefined ? {} : { host: config.apiHost }),
     });
     const address = await api.listen(config.controlPort);

@@ -23,6 +23,8 @@ describe("the command line", () => {
       [["status", "--jsno"], /unknown option '--jsno'/],
       [["--edge-port", "http"], /--edge-port is "http", but must be an integer/],
       [["delete", "shop", "--after", "soon"], /--after must be a duration .* "soon"/],
+      [["--applications", "image"], /--applications is "image", but must be "all" or "images"/],
+      [["--applications", "images"], /does not allow deploying a directory/],
       [["rollback"], /Nothing has been deployed/],
       [["move-rows", "mysql://ada:hu@sh@db/x"], /'mysql:\/\/ada:…@db\/x' is invalid/],
       [["serve", "--databse=mysql://ada:hush@db/x"], /unknown option '--databse=mysql:\/\/ada:…@db\/x'/],

@@ -35,6 +35,8 @@ export interface Config {
   readonly apiHost: string | undefined;
   /** Controls what a project-scoped token can deploy. */
   readonly limitedTokens: "all" | "images";
+  /** Controls what any caller can deploy. "images" keeps builds and applications out of Slipway's own process tree. */
+  readonly applications: "all" | "images";
   readonly healthTimeoutMs: number;
   /** How long applications and the edge proxy keep running without Slipway. May be infinite. */
   readonly lingerMs: number;
@@ -125,6 +127,10 @@ export const SETTINGS = {
   limitedTokens: text(
     "--limited-tokens KIND",
     'what project-limited tokens can deploy: "all", or "images" to prevent their code from running on this machine; default: all',
+  ),
+  applications: text(
+    "--applications KIND",
+    'what anyone can deploy: "all", or "images" to reject source code, which is built and run on this machine; default: all',
   ),
   host: text(
     "--host ADDRESS",
@@ -266,7 +272,8 @@ export function readConfig(given: GivenSettings, environment: Environment, cwd: 
     edge: edgeConfig((name) => value(name, SETTINGS[name]), userFolder(environment, cwd)),
     controlPort: value("controlPort", SETTINGS.controlPort),
     apiHost: value("apiHost", SETTINGS.apiHost),
-    limitedTokens: limitedTokensOf(value("limitedTokens", SETTINGS.limitedTokens)),
+    limitedTokens: kindOf("--limited-tokens", value("limitedTokens", SETTINGS.limitedTokens)),
+    applications: kindOf("--applications", value("applications", SETTINGS.applications)),
     healthTimeoutMs: 1_000 * value("healthTimeout", SETTINGS.healthTimeout),
     lingerMs: 1_000 * (value("linger", SETTINGS.linger) ?? Number.POSITIVE_INFINITY),
     regions: value("regions", SETTINGS.regions),
@@ -369,9 +376,9 @@ export function readRowsConfig(given: GivenSettings, environment: Environment, c
   }
 }
 
-function limitedTokensOf(given = "all"): Config["limitedTokens"] {
+function kindOf(flag: string, given = "all"): "all" | "images" {
   if (given === "all" || given === "images") return given;
-  throw new UsageError(`--limited-tokens is "${given}", but must be "all" or "images".`);
+  throw new UsageError(`${flag} is "${given}", but must be "all" or "images".`);
 }
 
 /** Reads the settings of the store and of scheduled backups. */

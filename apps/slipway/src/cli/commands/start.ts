@@ -97,6 +97,10 @@ async function start(
 ): Promise<ExitCode> {
   const { caller } = context;
   const config = readConfig(options, caller.environment, caller.folder);
+  if (config.applications === "images" && deploy !== "nothing")
+    throw new UsageError(
+      `--applications images does not allow deploying a directory. Run: ${caller.program} serve`,
+    );
   refuseHalfRestored(config.dataDirectory);
   const { once = false, keepApps = false } = options;
   const command = { deploy, once, keepApps, program: caller.program };

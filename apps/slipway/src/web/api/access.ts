@@ -22,6 +22,8 @@ export interface AccessOptions {
   readonly localToken?: string;
   /** If true, project-scoped tokens can deploy only images. */
   readonly limitsToImages: boolean;
+  /** If true, every caller can deploy only images. */
+  readonly isImagesOnly: boolean;
 }
 
 export interface Visitor {
@@ -54,7 +56,8 @@ export class Access {
       return NOBODY;
     }
     const visitor = await this.#identify(headers, port);
-    if (includesRole(visitor.role, role)) return visitor;
+    if (includesRole(visitor.role, role))
+      return this.#options.isImagesOnly ? { ...visitor, isImagesOnly: true } : visitor;
     const hint = `Ask an administrator for a token with the "${role}" role.`;
     throw new ApiError(403, "role_missing", `"${visitor.actor}" has only the "${visitor.role}" role.`, {
       hint,

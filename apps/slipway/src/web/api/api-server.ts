@@ -52,6 +52,8 @@ export interface ApiOptions {
   readonly localToken?: string;
   /** Controls what a project-scoped token can deploy. Defaults to "all". */
   readonly limitedTokens?: "all" | "images";
+  /** Controls what any caller can deploy. Defaults to "all". */
+  readonly applications?: "all" | "images";
 }
 
 /** Serves Slipway's HTTP API, including the legacy routes. */
@@ -70,6 +72,7 @@ export class ApiServer {
       secrets: product.secrets,
       needsToken: host !== undefined,
       limitsToImages: options.limitedTokens === "images",
+      isImagesOnly: options.applications === "images",
       ...(localToken === undefined ? {} : { localToken }),
     });
     product.tokens.onRemoval((id) => this.#open.closeAll(id));

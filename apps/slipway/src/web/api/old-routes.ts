@@ -11,6 +11,7 @@ import type { Visitor } from "./access.ts";
 import { ApiError } from "./problem.ts";
 import type { Product } from "./product.ts";
 import { check, readJson } from "./read-input.ts";
+import { requireHostAccess } from "./route-scope.ts";
 
 const INDENT = 2;
 const STATUS_FORBIDDEN = 403;
@@ -51,11 +52,12 @@ async function statusOf(product: Product, { scope }: Visitor): Promise<object> {
 }
 
 /** Responds once the deployment is live or has failed. */
-async function deploy(product: Product, { actor }: Visitor, request: Request): Promise<object> {
+async function deploy(product: Product, visitor: Visitor, request: Request): Promise<object> {
+  requireHostAccess(visitor);
   const { directory } = check(deployBody, await readJson(request));
   if (directory === undefined)
     throw new ApiError(400, "invalid", 'A directory is required, for example {"directory": "/path/to/app"}');
-  const deployment = await product.deploy({ directory, trigger: "command", actor });
+  const deployment = await product.deploy({ directory, trigger: "command", actor: visitor.actor });
   const workflow = await product.deployments.resume(deployment.id);
   const result = await workflow.result();
   const { project: app, number } = deployment;

@@ -242,6 +242,24 @@ describe("a token that is limited to projects", () => {
   });
 });
 
+it("runs nobody's code on the host with --applications images", async () => {
+  await using own = await open({ applications: "images" });
+  const before = await own.admin.deployments();
+  for (const [path, body] of [
+    ["/v1/uploads", UPLOAD],
+    ["/v1/deployments", { directory: "/shop" }],
+    [`/v1/deployments/${own.own}/redeploy`, {}],
+    ["/v1/projects/shop/environments/production/commands", { command: ["true"] }],
+    ["/deploy", { directory: "/shop" }],
+    ["/git/shop/git-receive-pack", {}],
+  ]) {
+    const response = await own.send(ADMIN, "POST", path, body);
+    assert.equal(response.status, 403, path);
+    assert.match(await response.text(), /only images/, path);
+  }
+  assert.equal((await own.admin.deployments()).length, before.length);
+});
+
 describe("removing a token", () => {
   it("closes its open streams, and no others", async () => {
     await using own = await open();

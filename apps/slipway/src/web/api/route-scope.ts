@@ -69,7 +69,7 @@ export function requireUnlimited({ scope }: Visitor, reason: string): void {
 /** Rejects a caller that may run only images. Call this before running any of the caller's code outside a container. */
 export function requireHostAccess({ isImagesOnly }: Visitor): void {
   if (!isImagesOnly) return;
-  throw new ApiError(403, "images_only", "On this server, a limited token can deploy and run only images.", {
+  throw new ApiError(403, "images_only", "On this server, you can deploy and run only images.", {
     hint: "Build the image elsewhere. Then push it to Slipway, or run: slipway deploy --image NAME",
   });
 }
