@@ -3,6 +3,7 @@ import { TerminalError } from "@holdfast/sdk";
 import { decideActivation, type ActivationKind, type Decision } from "../model/activation.ts";
 import { isFinal, UNDER_WAY } from "../model/deployment-status.ts";
 import { recordDeed } from "./audit.ts";
+import { withoutRollouts } from "./canaries.ts";
 import type { Change, Reader } from "./database.ts";
 import { appendEvent } from "./event-log.ts";
 import {
@@ -97,7 +98,8 @@ export async function standingOf(
   const own = pending.find(({ id }) => id === request.id);
   if (request.isRecorded === true && own === undefined) return { state: "over" };
   if (await isObsolete(reader, environment, request)) return { state: "over" };
-  const others = pending.filter((row) => own === undefined || isLater(row, own));
+  const allLater = pending.filter((row) => own === undefined || isLater(row, own));
+  const others = await withoutRollouts(reader, request.id, allLater);
   // A restart does not change which version is live, so it yields only to requests that need the environment's exclusive
   // handler.
   const times = others.map((row) =>

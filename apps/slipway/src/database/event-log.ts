@@ -8,6 +8,7 @@ export interface NewEvent {
   readonly kind:
     | "status"
     | "step"
+    | "canary"
     | "instances"
     | "activation"
     | "environment"

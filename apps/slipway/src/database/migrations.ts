@@ -187,6 +187,13 @@ const storedTags: Migration = {
   },
 };
 
+const canaries: Migration = {
+  async up({ schema }: Kysely<unknown>): Promise<void> {
+    await schema.alterTable("deployment").addColumn("canary", LONG_TEXT).execute();
+    await schema.alterTable("deployment").addColumn("skips_canary", FLAG, zero).execute();
+  },
+};
+
 export const migrations: Readonly<Record<string, Migration>> = {
   "0001-first": first,
   "0002-planned-removal": plannedRemoval,
@@ -202,6 +209,7 @@ export const migrations: Readonly<Record<string, Migration>> = {
   "0012-token-scopes": tokenScopes,
   "0013-given-name": givenName,
   "0014-stored-tags": storedTags,
+  "0015-canaries": canaries,
 };
 
 async function createProjects({ schema }: Kysely<unknown>): Promise<void> {

@@ -130,6 +130,10 @@ export interface DeploymentTable {
   sourceDigest: string | null;
   /** The result of the build, as a `Plan`. */
   plan: Json | null;
+  /** The state and evidence of the canary rollout, as a `Canary`. Null if the deployment has no rollout. */
+  canary: Generated<Json | null>;
+  /** Set if the user asked to ignore the "canary" setting. */
+  readonly skipsCanary: Generated<Flag>;
   /** The number of instances that the deployment needs across all regions. Set together with `plan`. */
   instances: Generated<number>;
   /** An encrypted snapshot of the environment's variables when the deployment started. */

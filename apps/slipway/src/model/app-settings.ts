@@ -1,6 +1,7 @@
 import { parseDuration, TerminalError } from "@holdfast/sdk";
 import { findNodeAtLocation, parse, parseTree, visit } from "jsonc-parser";
 
+import { CANARY_EXPECTED, readCanary, type CanarySettings } from "./canary-settings.ts";
 import { closestName } from "./closest-name.ts";
 import type { PatchDocument } from "./cluster-patch.ts";
 import { jsonFault, jsonLimitFault } from "./json-fault.ts";
@@ -43,6 +44,8 @@ export interface AppSettings {
   readonly cpus?: number;
   /** The port that the image listens on in its container. Default: the exposed port. */
   readonly port?: number;
+  /** The steps in which a new version receives traffic. Default: the version receives all traffic at once. */
+  readonly canary?: CanarySettings;
   /** The documents of the patch file next to `slipway.json`. */
   readonly kubernetes?: readonly PatchDocument[];
 }
@@ -216,6 +219,7 @@ const APP_SETTINGS = {
         : undefined,
     expected: `a whole number from 1 to ${PORT_MAX}`,
   },
+  canary: { read: readCanary, expected: CANARY_EXPECTED },
   kubernetes: { read: readPatch, expected: "a list of patches" },
 } as const satisfies Readonly<Record<string, Setting<unknown>>>;
 
@@ -263,11 +267,17 @@ export function parseSettings(content: string | undefined): SettingsFile {
     memory,
     cpus,
     port,
+    canary,
     kubernetes,
     ...build
   } = read as {
     readonly [Key in keyof typeof APP_SETTINGS]?: ReturnType<(typeof APP_SETTINGS)[Key]["read"]>;
   } & BuildSettings;
+  if (canary !== undefined && keepsFiles === true) {
+    const reason =
+      '"canary" runs two versions concurrently, which "keepsFiles": true forbids. Remove one of the settings.';
+    throw invalid(`${reason} ${placeOf(json, "canary")}`);
+  }
   const app = {
     regions: regions ?? DEFAULT_SETTINGS.regions,
     instances: instances ?? DEFAULT_SETTINGS.instances,
@@ -283,6 +293,7 @@ export function parseSettings(content: string | undefined): SettingsFile {
     ...(memory === undefined ? {} : { memoryBytes: memory }),
     ...(cpus === undefined ? {} : { cpus }),
     ...(port === undefined ? {} : { port }),
+    ...(canary === undefined ? {} : { canary }),
     ...(kubernetes === undefined ? {} : { kubernetes }),
   };
   return { app, build };

@@ -8,7 +8,7 @@ export type DeploymentStatus =
   | "building"
   /** The instances are starting. */
   | "deploying"
-  /** The deployment is healthy and gets one test request before it receives traffic. */
+  /** The deployment is healthy and gets one test request before it goes live. A canary rollout also has this status. */
   | "verifying"
   /** The deployment is running. It receives traffic if it is its environment's live deployment. */
   | "ready"

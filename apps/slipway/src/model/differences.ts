@@ -2,6 +2,7 @@
 
 import { hash } from "node:crypto";
 
+import { stepsText } from "./canary-settings.ts";
 import { ownCommand, type Plan } from "./plan.ts";
 
 export interface Version {
@@ -57,11 +58,12 @@ function settingsOf(plan: Plan): Readonly<Record<string, string>> {
   // Show only a hash, because a patch is long and may contain variable values.
   const kubernetes =
     settings.kubernetes && `patch ${hash("sha256", JSON.stringify(settings.kubernetes)).slice(0, 8)}`;
+  const canary = settings.canary && stepsText(settings.canary);
   const processes = Object.fromEntries(
     workers.map((each) => [`processes.${each.name}`, `${each.count} × ${ownCommand(each.start)}`]),
   );
   return Object.fromEntries(
-    Object.entries({ ...all, protocol, ...times, ...terms, kubernetes, ...processes }).flatMap(
+    Object.entries({ ...all, protocol, ...times, ...terms, canary, kubernetes, ...processes }).flatMap(
       ([name, value]) => (value === undefined ? [] : [[name, String(value)]]),
     ),
   );

@@ -176,6 +176,16 @@ export const FAILURES = {
     hint: "Repeat the request if you still need it.",
     isRetryable: true,
   },
+  canary_failed: {
+    meaning: "The canary was less healthy than the live version, so Slipway rolled it back.",
+    hint: "The live version has all traffic. Check the comparison and the logs, fix the release, then deploy again.",
+    isRetryable: false,
+  },
+  canary_unavailable: {
+    meaning: "The new version cannot be compared with the live version.",
+    hint: 'Deploy with --skip-canary, or remove "canary" from slipway.json. If the versions can share their files, set "keepsFiles" to false.',
+    isRetryable: false,
+  },
   superseded_by_newer: {
     meaning: "A newer deployment superseded this one.",
     hint: "If the newer deployment lacks changes that you need, deploy them again.",

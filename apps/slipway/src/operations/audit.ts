@@ -19,7 +19,18 @@ const LIMIT = 100;
 
 /** Actions grouped by target type. A project-scoped token cannot see actions that are not listed here. */
 const ON_PROJECT = ["delete", "restore", "postpone"];
-const ON_DEPLOYMENT = ["deploy", "cancel", "promote", "rollback", "wake", "stop"];
+const ON_DEPLOYMENT = [
+  "deploy",
+  "cancel",
+  "promote",
+  "rollback",
+  "wake",
+  "stop",
+  "canary promote",
+  "canary pause",
+  "canary resume",
+  "canary abort",
+];
 const ON_ENVIRONMENT = [
   "stop",
   "unpin",

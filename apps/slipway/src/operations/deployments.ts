@@ -1,4 +1,5 @@
 import { recordDeed } from "../database/audit.ts";
+import { abortCanary } from "../database/canaries.ts";
 import type { Change } from "../database/database.ts";
 import { appendEvent } from "../database/event-log.ts";
 import { linksFor } from "../database/links.ts";
@@ -31,6 +32,8 @@ export interface NewDeployment extends Destination, Guard {
   readonly actor: string;
   /** The idempotency key. Requests with the same key return the same deployment. */
   readonly clientKey?: string;
+  /** If true, the deployment ignores its "canary" setting. */
+  readonly skipCanary?: boolean;
 }
 
 export interface BegunDeployment extends Place {
@@ -151,7 +154,7 @@ export class Deployments {
   async redeploy(
     id: string,
     actor: string,
-    options: Pick<NewDeployment, "environment" | "clientKey" | "scope" | "ifRevision"> = {},
+    options: Pick<NewDeployment, "environment" | "clientKey" | "scope" | "ifRevision" | "skipCanary"> = {},
   ): Promise<BegunDeployment> {
     const row = await this.#core.database.read
       .selectFrom("deployment")
@@ -207,7 +210,7 @@ export class Deployments {
 
   /**
    * Cancels an in-flight deployment, or the rollback, promotion or restart that is starting the deployment. Stops any
-   * instances that were starting.
+   * instances that were starting. A canary loses its traffic and is drained first, unless it is cancelled a second time.
    */
   async cancel(id: string, actor: string, guard: Guard = {}): Promise<void> {
     const { database, clock, desired, engine } = this.#core;
@@ -222,6 +225,10 @@ export class Deployments {
       if (found === undefined) throw new RefusedError("not_found", `There is no deployment ${id}.`);
       await requireRevision(change, found.environmentId, guard);
       const at = clock.now();
+      if (await abortCanary(change, id, message, at)) {
+        await recordDeed(change, { at, actor, action: "cancel", target: id });
+        return { invocationId: null };
+      }
       const requests = await requestsToStart(change, id);
       if (requests.length > 0 || (found.liveAt !== null && UNDER_WAY.includes(found.status))) {
         for (const request of requests) await updateRequest(change, request.id, { endedAs: "cancelled" });
@@ -250,7 +257,7 @@ export class Deployments {
   async #insert(
     change: Change,
     place: Place,
-    { source, tree, trigger, actor, clientKey, scope }: NewDeployment,
+    { source, tree, trigger, actor, clientKey, scope, skipCanary = false }: NewDeployment,
     at: number,
   ): Promise<BegunDeployment> {
     const { environmentId, projectId, project } = place;
@@ -277,6 +284,7 @@ export class Deployments {
         source: JSON.stringify(source),
         sourceDigest: tree?.digest ?? null,
         plan: null,
+        skipsCanary: Number(skipCanary),
         variables: await this.#sealVariables(change, environmentId),
         failureCode: null,
         failureMessage: null,
@@ -300,7 +308,7 @@ export class Deployments {
       kind: "status",
       detail: { from: null, to: status, number, trigger, actor },
     });
-    const detail = { trigger, number, environment: place.environment };
+    const detail = { trigger, number, environment: place.environment, ...(skipCanary && { skipCanary }) };
     await recordDeed(change, { at, actor, action: "deploy", target: id, detail });
     return { ...place, id, number, source, isOld: false };
   }

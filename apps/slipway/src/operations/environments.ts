@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 
 import { stopUnvisited, type Activation } from "../database/activate.ts";
 import { nameOfEnvironment, recordDeed } from "../database/audit.ts";
+import { runningCanary } from "../database/canaries.ts";
 import type { Reader } from "../database/database.ts";
 import { appendEvent } from "../database/event-log.ts";
 import { acceptRequest, overruleEarlier, pendingRequests, type NewRequest } from "../database/requests.ts";
@@ -28,6 +29,10 @@ export class Environments {
 
   /** Makes a deployment live in its environment. Starts the deployment first if it has stopped. */
   async promote(deployment: string, intent: Intent): Promise<Activation> {
+    if ((await runningCanary(this.#core.database.read, deployment)) !== undefined) {
+      const message = `${deployment} is in a canary rollout. To skip its remaining steps, run: slipway canary promote ${deployment}`;
+      throw new RefusedError("conflict", message);
+    }
     const { environmentId } = await this.#require("promote", deployment, ["it is already live"]);
     return this.#activate(environmentId, "promote", deployment, intent);
   }

@@ -1,6 +1,7 @@
 import type { Presence } from "../database/presence.ts";
 import type { Secrets } from "../model/interfaces/secrets.ts";
 import { listDeeds, type DeedView } from "./audit.ts";
+import { Canaries } from "./canaries.ts";
 import { Commands } from "./commands.ts";
 import type { Core } from "./core.ts";
 import { Deletions } from "./deletions.ts";
@@ -22,6 +23,7 @@ export class Operations {
   readonly events: Events;
   readonly deployments: Deployments;
   readonly environments: Environments;
+  readonly canaries: Canaries;
   readonly commands: Commands;
   readonly deletions: Deletions;
   readonly variables: Variables;
@@ -40,6 +42,7 @@ export class Operations {
     this.events = new Events(core);
     this.deployments = new Deployments(core, onDeployment);
     this.environments = new Environments(core);
+    this.canaries = new Canaries(core);
     this.commands = new Commands(core);
     this.deletions = new Deletions(core);
     this.variables = new Variables(core);

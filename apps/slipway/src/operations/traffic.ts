@@ -11,9 +11,12 @@ import {
   type TrafficCounts,
   type TrafficSample,
 } from "../model/traffic-counts.ts";
+import { CanarySamples } from "./canary-samples.ts";
 import type { Core } from "./core.ts";
 import { rangeOf, resolutionOf, type TrafficRange, type WantedRange } from "./traffic-range.ts";
 
+/** Canary rollouts get the samples more often than the history, so that a rollback is fast. */
+const TAKE_MS = 1_000;
 const COLLECT_MS = 5_000;
 const PRUNE_MS = 60_000;
 /** The number of samples that are merged, and that are stored, in one event-loop tick. */
@@ -59,18 +62,22 @@ export interface TrafficOverview extends TrafficRange {
   }[];
 }
 
-/** Moves the edge proxy's request counts into the history, and reads the history. */
+/** Moves the edge proxy's request counts into the history and the canary rollouts, and reads the history. */
 export class Traffic {
-  readonly #core: Pick<Core, "clock" | "database" | "edge">;
+  readonly #core: Pick<Core, "clock" | "database" | "desired" | "edge">;
   readonly #history: TrafficHistory;
+  readonly #canaries: CanarySamples;
+  /** The batches of samples that the history has not stored yet. */
+  readonly #taken: (readonly TrafficSample[])[] = [];
   #timers: readonly NodeJS.Timeout[] = [];
   #collecting: Promise<void> = Promise.resolve();
   #isPruning = false;
   #isClosed = false;
 
-  constructor(core: Pick<Core, "clock" | "database" | "edge">, history: TrafficHistory) {
+  constructor(core: Pick<Core, "clock" | "database" | "desired" | "edge">, history: TrafficHistory) {
     this.#core = core;
     this.#history = history;
+    this.#canaries = new CanarySamples(core);
   }
 
   /** Starts collecting and pruning in the background. */
@@ -79,7 +86,12 @@ export class Traffic {
       void this.prune().catch((error: unknown) => {
         if (!this.#isClosed) onWarning(`Could not delete old traffic history: ${String(error)}`);
       });
+    const measure = (): void =>
+      void this.measureCanaries().catch((error: unknown) => {
+        if (!this.#isClosed) onWarning(`Could not store the request counts of a canary: ${String(error)}`);
+      });
     this.#timers = [
+      setInterval(measure, TAKE_MS).unref(),
       setInterval(() => void this.#collect(), COLLECT_MS).unref(),
       setInterval(prune, PRUNE_MS).unref(),
     ];
@@ -158,11 +170,27 @@ export class Traffic {
     }
   }
 
+  /** Adds the counts that the edge proxy has reported to the running rollouts. */
+  async measureCanaries(): Promise<void> {
+    await this.#take();
+    await this.#canaries.store();
+  }
+
+  async #take(): Promise<void> {
+    const samples = this.#core.edge.takeSamples();
+    this.#taken.push(samples);
+    for (let first = 0; first < samples.length; first += MERGED_MAX) {
+      if (first > 0) await nextTick();
+      this.#canaries.add(samples.slice(first, first + MERGED_MAX));
+    }
+  }
+
   /** Resolves when all counts that the edge proxy has reported are stored. Never rejects. */
   #collect(): Promise<void> {
-    const { edge, clock } = this.#core;
+    const { clock } = this.#core;
     this.#collecting = this.#collecting.then(async () => {
-      const samples = edge.takeSamples();
+      await this.#take();
+      const samples = this.#taken.splice(0).flat();
       for (let first = 0; first < samples.length; first += MERGED_MAX) {
         const sums = sumByInterval(samples.slice(first, first + MERGED_MAX), SAMPLE_MS);
         for (let index = 0; index < sums.length; index += STORED_MAX) {

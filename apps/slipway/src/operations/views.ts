@@ -18,6 +18,7 @@ import { isInScope, type Scope } from "../model/scope.ts";
 import type { Worker } from "../model/workers.ts";
 import { readVariables } from "../workflows/desired-state.ts";
 import { branchesOf, type Branch } from "./branches.ts";
+import { canaryView, type CanaryView } from "./canary-view.ts";
 import { RefusedError, type Core } from "./core.ts";
 import { factsOf, historyOf, rollbackTargetsOf } from "./deployment-facts.ts";
 import { findPlace, type Place } from "./places.ts";
@@ -72,6 +73,8 @@ export interface EnvironmentView {
   readonly isStopping?: true;
   /** The new deployments in flight, oldest first. `isOverruled` means that a later promotion or stop holds the deployment. */
   readonly inFlight?: readonly (Pick<DeploymentView, "id" | "number"> & { readonly isOverruled?: true })[];
+  /** The rollout that currently receives a share of the traffic. */
+  readonly canary?: CanaryView;
   /** Set after a rollback. Deployments up to this number do not go live automatically. */
   readonly held?: {
     readonly upTo: number;
@@ -114,6 +117,8 @@ export interface DeploymentView {
   readonly removeAt?: number;
   readonly supersededBy?: string;
   readonly failure?: FailureView;
+  /** The progress and evidence of the canary rollout. It remains after the rollout has ended. */
+  readonly canary?: CanaryView;
   /** The 1-based position among the waiting builds. */
   readonly queuePlace?: number;
   /** The deployments whose running builds block this one. */
@@ -266,6 +271,9 @@ export class Views {
       const { heldUpTo: upTo, heldBy, heldAt, heldReason } = row;
       const held = { upTo: upTo ?? 0, actor: heldBy ?? "", at: heldAt ?? 0, ...given("reason", heldReason) };
       const notes = this.#notesOf(live?.id ?? "");
+      const canary = relevant
+        .map((each) => canaryView(each, this.#core.clock.now()))
+        .findLast((each) => each !== undefined && each.actions.length > 0);
       const view = {
         id: row.id,
         name: row.name,
@@ -280,6 +288,7 @@ export class Views {
         ...activityOf(row, relevant, requests.get(row.id) ?? []),
         ...given("liveSince", live?.liveAt ?? null),
         ...(latest === undefined ? {} : { latest: this.#view(latest) }),
+        ...(canary && { canary }),
         ...(upTo === null ? {} : { held }),
       };
       return { projectId: row.projectId, view };
@@ -506,6 +515,7 @@ export class Views {
       ...given("liveAt", row.liveAt),
       ...given("removeAt", row.removeAt),
       ...given("supersededBy", row.supersededBy),
+      ...given("canary", canaryView(row, this.#core.clock.now()) ?? null),
       ...(row.failureCode === null ? {} : { failure: failureView(row, row.failureCode) }),
       ...(queued === undefined
         ? {}

@@ -39,6 +39,7 @@ export interface FolderDeployment {
   readonly environment?: string;
   readonly trigger: string;
   readonly actor: string;
+  readonly skipCanary?: boolean;
 }
 
 /** A running Slipway: the durable workflows on Holdfast, plus the regions, edge proxy and builder on this machine. */

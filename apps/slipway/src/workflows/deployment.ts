@@ -71,8 +71,9 @@ export function defineDeployment(machine: Machine) {
         const source = await ctx.run("look for the source", () => holdSource(machine, deployment));
         if (source === false) await awaitSource(ctx, machine, deployment);
         await (source === "image" ? adoptImage : build)(ctx, machine, deployment);
-        const { environment, host, artifact, hasImage, hasBucket, isChecked } = await ctx.run("look", () =>
-          placeOf(machine, deployment),
+        const { environment, host, artifact, hasImage, hasBucket, isChecked, hasCanary } = await ctx.run(
+          "look",
+          () => placeOf(machine, deployment),
         );
         // Fetch the image or artifact before calling the environment's exclusive handler, so that a rollback stays possible
         // while a registry or the store is unavailable.
@@ -100,7 +101,7 @@ export function defineDeployment(machine: Machine) {
           deployment,
           actor: "deployment",
         };
-        const { outcome, from } = await carryOut(ctx, machine, environment, request);
+        const { outcome, from } = await carryOut(ctx, machine, environment, request, hasCanary);
         if (outcome === "superseded") throw superseded(deployment);
         const previous = from === undefined || from === deployment ? {} : { previous: from };
         return { deployment, host, artifact, outcome: outcome === "held" ? "held" : "live", ...previous };
@@ -240,7 +241,7 @@ function describeBuild({ artifact, image, isCached, warnings }: Built): string {
 }
 
 /**
- * Returns the deployment's environment and artifact, and flags that select the pull, fetch and check steps. Older journals
+ * Returns the deployment's environment and artifact, and flags that select the pull, fetch, check and canary steps. Older journals
  * do not have these flags.
  */
 async function placeOf({ database, regions, baseDomain, hasBucket }: Machine, deployment: string) {
@@ -258,6 +259,7 @@ async function placeOf({ database, regions, baseDomain, hasBucket }: Machine, de
     hasImage: plan?.image !== undefined,
     hasBucket,
     isChecked: needsCheck(regions, plan),
+    ...(plan?.settings.canary !== undefined && { hasCanary: true }),
   };
 }
 

@@ -1,3 +1,4 @@
+import { canarySplits } from "../database/canaries.ts";
 import type { Database } from "../database/database.ts";
 import { RUNNING } from "../model/deployment-status.ts";
 import { reasonOf } from "../model/error-reason.ts";
@@ -161,13 +162,16 @@ export class DesiredState {
       .select(["environment.isStopped", "environment.replacingId", "deletion.dueAt"])
       .execute();
     const domains = await database.read.selectFrom("domain").select(["host", "environmentId"]).execute();
+    const splits = await canarySplits(database.read);
     const routes = new Map<string, Route>();
     for (const { deployment } of running) routes.set(`${deployment}.${baseDomain}`, { deployment });
     for (const row of environments) {
+      const canary = splits.get(row.id);
       const route: Route = {
         deployment: row.liveId ?? undefined,
         environment: row.id,
         ...stateOf(row),
+        ...(canary && { canary }),
         ...(row.port === null ? {} : { port: row.port }),
       };
       routes.set(`${row.label}.${baseDomain}`, route);

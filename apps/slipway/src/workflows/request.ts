@@ -10,6 +10,7 @@ import {
   updateRequest,
 } from "../database/requests.ts";
 import { bringUp, resumeRelease, unpack, UNPACK_RETRY } from "./bring-up.ts";
+import { planCanary, rollOut } from "./canary.ts";
 import { storedPlan } from "./long-requests.ts";
 import { shownStep, type Machine } from "./machine.ts";
 import { isInterruption, standDown, standing, until, whileFirst, type Claim } from "./precedence.ts";
@@ -54,12 +55,14 @@ export function defineRequest(machine: Machine) {
  * `finishRequest` afterwards.
  *
  * The deployment starts outside the environment's exclusive handler, unless the live version has to stop first.
+ * `hasCanary` is set only for a new deployment with the "canary" setting.
  */
 export async function carryOut(
   ctx: Context,
   machine: Machine,
   environment: string,
   wanted: ActivationRequest,
+  hasCanary = false,
 ): Promise<Activation> {
   const { database, desired, clock } = machine;
   const request = { ...wanted, isRecorded: true };
@@ -74,7 +77,7 @@ export async function carryOut(
       });
     }
     try {
-      await prepareSwitch(ctx, machine, claim, next);
+      await prepareSwitch(ctx, machine, claim, next, hasCanary);
       if (next !== "release") return await ctx.call(environmentActivate, environment, request);
     } catch (error) {
       if (!isInterruption(error)) throw error;
@@ -126,12 +129,20 @@ async function awaitTurn(
   return kind === "deploy" || plan?.image === undefined ? "none" : "fetch";
 }
 
-async function prepareSwitch(ctx: Context, machine: Machine, claim: Claim, what: Preparation): Promise<void> {
+async function prepareSwitch(
+  ctx: Context,
+  machine: Machine,
+  claim: Claim,
+  what: Preparation,
+  hasCanary: boolean,
+): Promise<void> {
   const { database } = machine;
   const { id, deployment } = claim.request;
   try {
     if (what === "release") return await resumeRelease(ctx, machine, claim);
-    if (what === "start") await bringUp(ctx, machine, claim);
+    const isCanary = hasCanary && (await planCanary(ctx, machine, claim));
+    if (what === "start" || isCanary) await bringUp(ctx, machine, claim);
+    if (isCanary) await rollOut(ctx, machine, claim);
     if (what === "fetch") {
       // Pull the image before calling the exclusive handler, where retries and their backoff would delay later requests.
       await shownStep(

@@ -8,6 +8,7 @@ import type { Role } from "../../model/roles.ts";
 import type { Scope } from "../../model/scope.ts";
 import { listenNear } from "../../network/listen.ts";
 import { Access, unknownToken, type Visitor } from "./access.ts";
+import { canaryRoutes } from "./canary-routes.ts";
 import { commandRoutes } from "./command-routes.ts";
 import { deploymentRoutes } from "./deployment-routes.ts";
 import { eventRoutes } from "./event-routes.ts";
@@ -230,6 +231,7 @@ export function allRoutes(product: Product, access: Access): readonly Route[] {
     ...previewRoutes(product),
     ...commandRoutes(product),
     ...deploymentRoutes(product),
+    ...canaryRoutes(product),
     ...uploadRoutes(product),
     ...logRoutes(product),
     ...trafficRoutes(product),

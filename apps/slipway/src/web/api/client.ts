@@ -7,6 +7,8 @@ import type { LogSource } from "../../model/log-sources.ts";
 import { PRODUCTION } from "../../model/production.ts";
 import type { Role } from "../../model/roles.ts";
 import type { DeedView } from "../../operations/audit.ts";
+import type { CanaryResult } from "../../operations/canaries.ts";
+import type { CanaryAction } from "../../operations/canary-view.ts";
 import type { PlannedDeletion } from "../../operations/deletions.ts";
 import type { DomainGuard, DomainView } from "../../operations/domains.ts";
 import type { EventView } from "../../operations/events.ts";
@@ -107,6 +109,8 @@ export interface UploadedSource {
 export type NewDeploymentRequest = ({ readonly directory: string } | UploadedSource | WantedImage) & {
   readonly project?: string;
   readonly environment?: string;
+  /** If true, the deployment goes live without a canary rollout. */
+  readonly skipCanary?: boolean;
   /** An idempotency key. Repeating the request with the same key returns the same deployment. */
   readonly key?: string;
 };
@@ -202,9 +206,21 @@ export class SlipwayClient {
     return this.#ask("POST", path`/v1/deployments/${deployment}/promote`, { body });
   }
 
+  /** Promotes, pauses, resumes or aborts the canary rollout of a deployment. */
+  canary(
+    deployment: string,
+    action: CanaryAction,
+    body: Guard & { readonly reason?: string } = {},
+  ): Promise<CanaryResult> {
+    return this.#ask("POST", path`/v1/deployments/${deployment}/canary/${action}`, { body });
+  }
+
   redeploy(
     deployment: string,
-    { key, ...body }: Guard & { readonly environment?: string; readonly key?: string } = {},
+    {
+      key,
+      ...body
+    }: Guard & { readonly environment?: string; readonly skipCanary?: boolean; readonly key?: string } = {},
   ): Promise<DeploymentDetail> {
     return this.#ask("POST", path`/v1/deployments/${deployment}/redeploy`, { body, key });
   }

@@ -13,9 +13,15 @@ import type { Product } from "./product.ts";
 import { requireHostAccess, requireUnlimited } from "./route-scope.ts";
 import { route, type ApiRequest, type Route } from "./route.ts";
 
+const skipCanary = z
+  .boolean()
+  .exactOptional()
+  .describe("If true, the deployment goes live without a canary rollout.");
+
 const place = {
   project: name.exactOptional().describe("Default: the application's name."),
   environment: name.exactOptional().describe('Default: "production".'),
+  skipCanary,
 };
 
 const newDeployment = z.union([
@@ -167,6 +173,7 @@ function beginRoutes(product: Product): readonly Route[] {
       scope: "deployment",
       body: z.strictObject({
         environment: name.exactOptional().describe("Default: the environment of the original deployment."),
+        skipCanary,
         ifRevision,
       }),
       status: 202,

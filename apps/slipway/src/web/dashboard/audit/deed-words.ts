@@ -15,6 +15,10 @@ const DID: Readonly<Record<string, string>> = {
   restore: "restored",
   backup: "created a backup of",
   postpone: "postponed the deletion of",
+  "canary promote": "promoted the canary",
+  "canary pause": "paused the canary",
+  "canary resume": "resumed the canary",
+  "canary abort": "aborted the canary",
   "variable set": "set variables in",
   "variable remove": "removed variables from",
   "domain add": "added a domain to",
@@ -26,6 +30,7 @@ const DID: Readonly<Record<string, string>> = {
 const DETAILS: Readonly<Record<string, (value: string, shownTime: (ms: number) => string) => string>> = {
   number: (number) => `#${number}`,
   trigger: (way) => `via ${way}`,
+  skipCanary: () => "without a canary",
   from: (before) => `previous: ${before}`,
   dueAt: (time, shownTime) => `permanent deletion: ${shownTime(Number(time))}`,
 };

@@ -1,0 +1,82 @@
+/** Reads the "canary" setting of `slipway.json`. */
+
+import { formatDuration, parseDuration } from "@holdfast/sdk";
+
+import type { CanaryLimits } from "./canary-verdict.ts";
+
+export interface CanarySettings {
+  /** At least one step, with increasing percentages. */
+  readonly steps: readonly { readonly percent: number; readonly durationMs: number }[];
+  readonly limits: Partial<CanaryLimits>;
+}
+
+type Fault = (reason: string, ...path: readonly string[]) => Error;
+
+const STEPS_MAX = 10;
+/** The live version must keep some traffic, because the canary is compared with it. */
+const PERCENT_MAX = 99;
+const DURATION_MS_MIN = 1_000;
+const DURATION_MS_MAX = 7 * 86_400_000;
+const STEP = '{ "percent": 5, "duration": "10m" }';
+export const CANARY_EXPECTED = `an object, such as { "steps": [${STEP}] }`;
+
+const LIMITS: Readonly<Record<keyof CanaryLimits, readonly [(value: number) => boolean, string]>> = {
+  errorIncrease: [
+    (value) => value > 0 && value < 100,
+    "a number of percentage points between 0 and 100, such as 1",
+  ],
+  latencyFactor: [(value) => value >= 1 && value <= 1_000, "a number from 1 to 1000, such as 1.5"],
+  minRequests: [(value) => Number.isSafeInteger(value) && value > 0, "a positive whole number, such as 100"],
+};
+
+/** Returns undefined if the value is not an object. Throws the result of `fault` for any other mistake. */
+export function readCanary(value: unknown, fault: Fault): CanarySettings | undefined {
+  if (!isObject(value)) return undefined;
+  const { steps: given, ...limits } = value;
+  for (const [name, limit] of Object.entries(limits)) {
+    if (!Object.hasOwn(LIMITS, name)) {
+      const known = ["steps", ...Object.keys(LIMITS)].join(", ");
+      throw fault(`"canary" has an unknown setting "${name}". Valid settings: ${known}.`, name);
+    }
+    const [isValid, expected] = LIMITS[name as keyof CanaryLimits];
+    if (typeof limit !== "number" || !isValid(limit))
+      throw fault(`"canary.${name}" must be ${expected}, but it is ${JSON.stringify(limit)}.`, name);
+  }
+  const reject = (reason: string): Error => fault(reason, ...(given === undefined ? [] : ["steps"]));
+  if (!Array.isArray(given) || given.length === 0 || given.length > STEPS_MAX)
+    throw reject(`"canary.steps" must be a list of 1 to ${STEPS_MAX} steps, such as [${STEP}].`);
+  const steps: CanarySettings["steps"][number][] = [];
+  for (const step of given as readonly unknown[]) {
+    const name = `canary step ${steps.length + 1}`;
+    steps.push(readStep(step, steps.at(-1)?.percent ?? 0, (reason) => reject(`${name} ${reason}.`)));
+  }
+  return { steps, limits };
+}
+
+function readStep(step: unknown, percentBefore: number, fault: Fault): CanarySettings["steps"][number] {
+  if (!isObject(step)) throw fault(`must be an object, such as ${STEP}`);
+  const { percent, duration, ...others } = step;
+  const [other] = Object.keys(others);
+  if (other !== undefined)
+    throw fault(`has an unknown setting "${other}". Valid settings: percent, duration`);
+  if (percent === 100)
+    throw fault(
+      "has 100%. Remove the step, because the new version receives all traffic after the last step",
+    );
+  if (typeof percent !== "number" || !Number.isInteger(percent) || percent < 1 || percent > PERCENT_MAX)
+    throw fault(`must have a "percent" that is a whole number from 1 to ${PERCENT_MAX}`);
+  if (percent <= percentBefore) throw fault('must have a higher "percent" than the previous step');
+  const ms = typeof duration === "string" ? parseDuration(duration) : undefined;
+  if (ms === undefined || ms < DURATION_MS_MIN || ms > DURATION_MS_MAX)
+    throw fault('must have a "duration" from one second to seven days, such as "10m"');
+  return { percent, durationMs: Math.ceil(ms) };
+}
+
+/** Formats the steps, such as "5% for 10m, 50% for 1h". */
+export function stepsText({ steps }: CanarySettings): string {
+  return steps.map(({ percent, durationMs }) => `${percent}% for ${formatDuration(durationMs)}`).join(", ");
+}
+
+function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}

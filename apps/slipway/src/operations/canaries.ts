@@ -1,0 +1,116 @@
+import { standingOf } from "../database/activate.ts";
+import { recordDeed } from "../database/audit.ts";
+import { abortCanary, runningCanary, writeCanary } from "../database/canaries.ts";
+import type { Change, Reader } from "../database/database.ts";
+import { endCanary } from "../model/canary.ts";
+import { until } from "../workflows/precedence.ts";
+import { canaryView, type CanaryAction, type CanaryView } from "./canary-view.ts";
+import { RefusedError, type Core } from "./core.ts";
+import type { Intent } from "./environments.ts";
+import { requireRevision } from "./revision.ts";
+
+export interface CanaryResult {
+  /** "unchanged" means that the rollout was already in the requested state. */
+  readonly outcome: "changed" | "unchanged";
+  readonly canary: CanaryView;
+}
+
+/** The states in which an action has nothing left to do. */
+const DONE: Readonly<Record<CanaryAction, readonly CanaryView["state"][]>> = {
+  promote: ["promoted", "passed"],
+  pause: ["paused"],
+  resume: ["running", "waiting"],
+  abort: ["aborted"],
+};
+
+/** Carries out a user's decisions about a rollout. Each decision is one transaction, which the deployment's workflow follows. */
+export class Canaries {
+  readonly #core: Core;
+
+  constructor(core: Core) {
+    this.#core = core;
+  }
+
+  /**
+   * Applies an action to the rollout of one deployment. A promotion resolves when the deployment is live. `signal` only stops
+   * that wait.
+   *
+   * @throws RefusedError "conflict" if the rollout is not running, or if a promoted deployment does not go live.
+   */
+  async act(
+    action: CanaryAction,
+    deployment: string,
+    intent: Intent,
+    signal = new AbortController().signal,
+  ): Promise<CanaryResult> {
+    const { database, desired } = this.#core;
+    const outcome = await database.change((change) => this.#record(change, action, deployment, intent));
+    await desired.apply();
+    if (action === "promote") await this.#untilLive(deployment, signal);
+    return { outcome, canary: (await this.#find(database.read, deployment)).view };
+  }
+
+  async #record(
+    change: Change,
+    action: CanaryAction,
+    deployment: string,
+    { actor, reason, ...guard }: Intent,
+  ): Promise<CanaryResult["outcome"]> {
+    const at = this.#core.clock.now();
+    const { view, environmentId, liveId } = await this.#find(change, deployment);
+    await requireRevision(change, environmentId, guard);
+    if (DONE[action].includes(view.state)) return "unchanged";
+    const reject = (why: string): RefusedError =>
+      new RefusedError("conflict", `Cannot ${action} the canary ${deployment}. ${why}`);
+    const canary = await runningCanary(change, deployment);
+    if (canary === undefined) throw reject(`Its rollout is not running. ${view.summary}`);
+    const explained = reason === undefined ? "" : ` Reason: ${reason}`;
+    if (action === "abort")
+      await abortCanary(change, deployment, `The canary was aborted by ${actor}.${explained}`, at);
+    else {
+      const request = { id: deployment, kind: "deploy", deployment, actor, isRecorded: true } as const;
+      const { state } = await standingOf(change, environmentId, request, at);
+      if (state !== "first" || liveId !== canary.baseline)
+        throw reject("Another request is interrupting its rollout.");
+      if (action === "promote")
+        endCanary(canary, "promoted", `The canary was promoted by ${actor}.${explained}`);
+      else canary.pausedBy = action === "pause" ? actor : undefined;
+      await writeCanary(change, deployment, canary, at);
+    }
+    const detail = reason === undefined ? {} : { reason };
+    await recordDeed(change, { at, actor, action: `canary ${action}`, target: deployment, detail });
+    return "changed";
+  }
+
+  async #untilLive(deployment: string, signal: AbortSignal): Promise<void> {
+    const { database, desired } = this.#core;
+    await until(this.#core, signal, async () => {
+      const { status, liveId, liveAt } = await this.#find(database.read, deployment);
+      if (liveId === deployment || (status === "verifying" && liveAt === null))
+        return { isMet: liveId === deployment };
+      const why =
+        status === "building" || status === "deploying"
+          ? "It has yielded to a later request, and goes live if that request fails."
+          : `Its status is ${status}.`;
+      throw new RefusedError(
+        "conflict",
+        `The rollout of ${deployment} has ended, but the deployment is not live. ${why}`,
+      );
+    });
+    await desired.apply();
+  }
+
+  async #find(reader: Reader, deployment: string) {
+    const row = await reader
+      .selectFrom("deployment")
+      .innerJoin("environment", "environment.id", "deployment.environmentId")
+      .select(["deployment.id", "deployment.status", "deployment.canary", "deployment.liveAt"])
+      .select(["deployment.environmentId", "environment.liveId"])
+      .where("deployment.id", "=", deployment)
+      .executeTakeFirst();
+    if (row === undefined) throw new RefusedError("not_found", `There is no deployment ${deployment}.`);
+    const view = canaryView(row, this.#core.clock.now());
+    if (view === undefined) throw new RefusedError("conflict", `${deployment} has no canary rollout.`);
+    return { ...row, view };
+  }
+}
