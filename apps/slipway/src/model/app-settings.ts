@@ -24,6 +24,8 @@ export interface AppSettings {
   readonly health: string | undefined;
   /** The protocol of the instances. "h2c" is HTTP/2 without TLS, which gRPC requires. */
   readonly protocol: "http1" | "h2c";
+  /** See `EdgeRoute.balance`. */
+  readonly balance?: "request" | "client";
   /** How long a replaced version keeps running, in milliseconds. */
   readonly keepWarmMs: number;
   /** The time without requests after which a preview is stopped, in milliseconds. */
@@ -185,6 +187,10 @@ const APP_SETTINGS = {
     read: (value) => (value === "http1" || value === "h2c" ? value : undefined),
     expected: '"http1", or "h2c" for gRPC and HTTP/2',
   },
+  balance: {
+    read: (value): AppSettings["balance"] => (value === "request" || value === "client" ? value : undefined),
+    expected: '"request" to balance each request, or "client" to keep each client on one instance',
+  },
   keepWarm: duration,
   idleStop: duration,
   drain: {
@@ -258,6 +264,7 @@ export function parseSettings(content: string | undefined): SettingsFile {
     ready,
     health,
     protocol,
+    balance,
     keepWarm,
     idleStop,
     drain,
@@ -288,6 +295,7 @@ export function parseSettings(content: string | undefined): SettingsFile {
     idleStopMs: idleStop ?? DEFAULT_SETTINGS.idleStopMs,
     drainMs: drain ?? DEFAULT_SETTINGS.drainMs,
     keepsFiles,
+    ...(balance === undefined ? {} : { balance }),
     ...(grace === undefined ? {} : { graceMs: grace }),
     ...(releaseGrace === undefined ? {} : { releaseGraceMs: releaseGrace }),
     ...(memory === undefined ? {} : { memoryBytes: memory }),

@@ -52,9 +52,15 @@ function settingsOf(plan: Plan): Readonly<Record<string, string>> {
     idleStop: `${idleStopMs / 1_000}s`,
     drain: `${drainMs / 1_000}s`,
   };
-  const { graceMs, memoryBytes, cpus, port } = settings;
+  const { graceMs, memoryBytes, cpus, port, balance } = settings;
   const grace = graceMs === undefined ? undefined : `${graceMs / 1_000}s`;
-  const terms = { grace, memory: memoryBytes && `${Math.round(memoryBytes / 2 ** 20)}MB`, cpus, port };
+  const terms = {
+    grace,
+    memory: memoryBytes && `${Math.round(memoryBytes / 2 ** 20)}MB`,
+    cpus,
+    port,
+    balance,
+  };
   // Show only a hash, because a patch is long and may contain variable values.
   const kubernetes =
     settings.kubernetes && `patch ${hash("sha256", JSON.stringify(settings.kubernetes)).slice(0, 8)}`;

@@ -96,6 +96,31 @@ describe("an HTTP/2 application", () => {
     await harness[Symbol.asyncDispose]();
   });
 
+  it("receives the calls of one connection on all instances, unless the route keeps clients on one instance", async () => {
+    const counts = [0, 0];
+    for (const index of [0, 1]) await serve("shop-1", (stream) => (counts[index]++, echo(stream)));
+    for (let count = 0; count < 10; count++) assert.equal((await unary()).fields["set-cookie"], undefined);
+    assert(Math.min(...counts) >= 3, String(counts));
+    counts.fill(0);
+    harness.edge.route(HOST, { deployment: "shop-1", version: 2, balance: "client" });
+    for (let count = 0; count < 10; count++) await unary();
+    assert.equal(Math.max(...counts), 10);
+  });
+
+  it("has the calls of one connection split with a canary, whose failure statuses count as its errors", async () => {
+    await serve("shop-1", echo);
+    await serve("shop-2", (stream) => stream.pipe(begin(stream, { "grpc-status": "13" })));
+    const canary = { deployment: "shop-2", step: "one", percent: { fra: 50 } };
+    harness.edge.route(HOST, { deployment: "shop-1", environment: "env_shop", version: 2, canary });
+    const calls = await Promise.all(Array.from({ length: 60 }, () => unary()));
+    const failed = calls.filter(({ fields }) => fields["grpc-status"] === "13").length;
+    assert(failed > 0 && failed < 60);
+    assert.deepEqual(harness.countedByVersion(), {
+      "one fra shop-1": [60 - failed, 0],
+      "one fra shop-2": [failed, failed],
+    });
+  });
+
   it("receives a call with its metadata, and returns repeated trailers separately", async () => {
     let seen;
     await serve("shop-1", (stream, _, __, raw) => {

@@ -1,8 +1,10 @@
 import type { IncomingMessage } from "node:http";
 
 import type { EdgeRoute } from "../model/interfaces/edge.ts";
+import { CanarySplit } from "./canary-split.ts";
 import type { EdgePage } from "./edge-page.ts";
 import { FRONT_DEFAULTS } from "./front.ts";
+import { isGrpcCall } from "./grpc.ts";
 import type { Origin } from "./origin.ts";
 import * as pages from "./pages.ts";
 import { hasBody, type Outcome } from "./proxy-request.ts";
@@ -29,6 +31,7 @@ export const SAME_INSTANCE_DELAY_MS = 250;
 const LOOK_MS = 500;
 /** Methods that are safe to retry. */
 const REPEATABLE = new Set(["GET", "HEAD", "OPTIONS"]);
+const SERVER_ERROR = 500;
 const PROXY_HEADERS = ["forwarded", "x-forwarded-for", "x-real-ip", "via"];
 
 /** A request that is being routed to an application. */
@@ -39,6 +42,8 @@ export interface Call extends Measured {
   readonly isGone: () => boolean;
   /** The value of the visit header. Slipway's own requests set it to the `pass` token followed by the target deployment. */
   readonly visit: string;
+  /** Undefined unless the request's route has a canary. */
+  split: CanarySplit | undefined;
 }
 
 export interface Attempt {
@@ -53,16 +58,17 @@ export interface Attempt {
   readonly leave: (() => void) | undefined;
 }
 
-type Place =
-  | { readonly kind: "page"; readonly page: EdgePage }
-  | {
-      readonly kind: "deployment";
-      readonly deployment: string;
-      readonly targets: readonly Target[];
-      readonly isAsleep: boolean;
-      /** The page to return if the wait times out. */
-      readonly page: EdgePage;
-    };
+interface DeploymentPlace {
+  readonly kind: "deployment";
+  readonly deployment: string;
+  readonly targets: readonly Target[];
+  readonly isAsleep: boolean;
+  readonly isPerRequest: boolean;
+  /** The page to return if the wait times out. */
+  readonly page: EdgePage;
+}
+
+type Place = { readonly kind: "page"; readonly page: EdgePage } | DeploymentPlace;
 
 /**
  * Routes requests to instances according to the latest snapshot. Holds requests while an instance may still become
@@ -122,14 +128,14 @@ export class Routing {
     let droppedBy: string | undefined = undefined;
     let leave: (() => void) | undefined = undefined; // Releases the request's turnstile slot.
     for (let sent = 0; ;) {
-      const place = this.#placeOf(call);
+      const place = this.#placeOf(call, visitor, silent, arrived);
       if (place.kind === "page" || (leave !== undefined && call.isGone())) {
         leave?.();
         return place.kind === "page" ? place.page : undefined;
       }
-      const { deployment, targets } = place;
+      const { deployment, targets, isPerRequest } = place;
       const isPaused = this.#underWay.isPaused(deployment, arrived);
-      const target = isPaused ? undefined : this.#choice.choose(targets, visitor, silent);
+      const target = isPaused ? undefined : this.#choice.choose(targets, visitor, silent, isPerRequest);
       if (target === undefined) {
         leave?.();
         if (place.isAsleep) this.#want(host, deployment);
@@ -151,33 +157,43 @@ export class Routing {
         leave = await this.#turnstile.enter(deployment, arrived);
         continue; // The route may have changed in the meantime.
       }
-      const cookie = cookieFor(target, targets.length, visitor, origin.protocol === "https");
-      const additions = {
-        "X-Slipway-Deployment": deployment,
-        "X-Slipway-Region": target.region,
-        ...(cookie === undefined ? {} : { "Set-Cookie": cookie }),
-      };
+      const additions = additionsOf(call, place, target, visitor);
       const isRetryable = sent + 1 < SENT_MAX && mayRepeat(request);
       const passage = this.#underWay.begin(host, deployment, target.address, isRetryable);
-      const outcome = await attempt({ target, additions, passage, leave }).finally(() =>
-        this.#underWay.end(passage),
-      );
-      leave?.();
-      if (outcome.kind === "over") {
-        this.#choice.answered(target);
-        return undefined;
-      }
-      if (!outcome.isSent) {
-        this.#choice.failed(target);
-        continue;
-      }
+      const outcome = await this.#tracked(call, { target, additions, passage, leave }, attempt);
+      if (outcome.kind === "over") return undefined;
+      const isCanary = call.split?.failed(deployment) === true;
+      if (!outcome.isSent) continue;
       sent += 1;
-      silent.add(target.id);
-      droppedBy = target.id;
+      // Instance IDs are unique only within a deployment, and the retry of a canary's request goes to the live version.
+      if (!isCanary) silent.add(target.id);
+      droppedBy = isCanary ? undefined : target.id;
       arrived = performance.now(); // Time spent at an instance does not count as waiting.
       if (isRetryable && outcome.isBrokenOff) continue;
       if (outcome.reason === "silence" && !request.complete) return pages.uploadStalled();
       return pages.instanceFailed(deployment, target.region, outcome.reason);
+    }
+  }
+
+  /** Makes one attempt, and records its load and its result for the choice of instances. */
+  async #tracked(
+    call: Call,
+    parts: Attempt,
+    attempt: (attempt: Attempt) => Promise<Outcome>,
+  ): Promise<Outcome> {
+    const { target, passage, leave } = parts;
+    let hasFailed = true;
+    this.#choice.loads.begin(target);
+    try {
+      const outcome = await attempt(parts);
+      hasFailed = outcome.kind === "failed" || call.status >= SERVER_ERROR;
+      if (outcome.kind === "over") this.#choice.answered(target);
+      else if (!outcome.isSent) this.#choice.failed(target);
+      return outcome;
+    } finally {
+      this.#choice.loads.end(target, hasFailed);
+      this.#underWay.end(passage);
+      leave?.();
     }
   }
 
@@ -194,27 +210,46 @@ export class Routing {
     return this.#pass !== undefined && visit.split(" ")[0] === this.#pass;
   }
 
-  #placeOf(call: Call): Place {
+  #placeOf(call: Call, visitor: Visitor, silent: ReadonlySet<string>, arrived: number): Place {
     const { host, visit } = call;
-    const wanted = this.#isOurs(call) ? visit.split(" ")[1] : undefined;
+    const isOurs = this.#isOurs(call);
+    const wanted = isOurs ? visit.split(" ")[1] : undefined;
     const route = wanted === undefined ? this.#hosts?.get(host) : { deployment: wanted };
-    const { deployment = "", state = "open", reason }: Partial<EdgeRoute> = route ?? {};
+    const { deployment = "", state = "open", reason, balance, canary }: Partial<EdgeRoute> = route ?? {};
+    call.canary = undefined;
     if (state === "offline") return { kind: "page", page: pages.offline(host, reason) };
+    const isPerRequest = balance === undefined ? isGrpcCall(call.request) : balance === "request";
     if (this.#hosts === undefined || state === "held") {
       const page = pages.heldTooLong(host);
-      return { kind: "deployment", deployment, targets: [], isAsleep: false, page };
+      return { kind: "deployment", deployment, targets: [], isAsleep: false, isPerRequest, page };
     }
     if (deployment === "") return { kind: "page", page: this.#nothingAt(call) };
     const { targets = [], states, isBroken } = this.#deployments.get(deployment) ?? {};
+    if (canary !== undefined && !isOurs) {
+      call.split ??= new CanarySplit(call, visitor, this.#choice, this.#traffic);
+      const live = { deployment, targets: this.#openTargets(deployment, arrived) };
+      const canaryTargets = this.#openTargets(canary.deployment, arrived);
+      const version = call.split.choose({ canary, live, canaryTargets, isPerRequest }, silent);
+      // Without an instance, the request waits for the live version or wakes it, as if there were no canary.
+      if (version.targets.length > 0) {
+        const page = pages.noInstance(
+          host,
+          version.deployment,
+          this.#deployments.get(version.deployment)?.states,
+        );
+        return { kind: "deployment", ...version, isAsleep: false, isPerRequest, page };
+      }
+    } else call.split = undefined;
     if (isBroken === true) return { kind: "page", page: pages.broken(host) };
     const page = pages.noInstance(host, deployment, states);
-    return {
-      kind: "deployment",
-      deployment,
-      targets,
-      isAsleep: states === undefined && wanted === undefined,
-      page,
-    };
+    const isAsleep = states === undefined && wanted === undefined;
+    return { kind: "deployment", deployment, targets, isAsleep, isPerRequest, page };
+  }
+
+  /** Returns a deployment's healthy instances, or none if a drain holds its requests. */
+  #openTargets(deployment: string, arrived: number): readonly Target[] {
+    if (this.#underWay.isPaused(deployment, arrived)) return [];
+    return this.#deployments.get(deployment)?.targets ?? [];
   }
 
   /** Returns the page for a host without a route. Only local clients see the list of deployed applications. */
@@ -254,6 +289,26 @@ export class Routing {
       this.#waiting.add(look);
     });
   }
+}
+
+/** Returns the headers that the edge proxy adds to the response of an instance. */
+function additionsOf(
+  { origin, split }: Call,
+  { deployment, targets, isPerRequest }: DeploymentPlace,
+  target: Target,
+  visitor: Visitor,
+): Readonly<Record<string, string>> {
+  const isSecure = origin.protocol === "https";
+  const additions: Record<string, string> = {
+    "X-Slipway-Deployment": deployment,
+    "X-Slipway-Region": target.region,
+  };
+  const instanceCookie = isPerRequest ? undefined : cookieFor(target, targets.length, visitor, isSecure);
+  const versionCookie = split?.cookie(isSecure);
+  // Header names are case-insensitive, so the two keys produce two Set-Cookie headers.
+  if (instanceCookie !== undefined) additions["Set-Cookie"] = instanceCookie;
+  if (versionCookie !== undefined) additions["set-cookie"] = versionCookie;
+  return additions;
 }
 
 function mayRepeat(request: IncomingMessage): boolean {

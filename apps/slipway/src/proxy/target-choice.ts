@@ -1,5 +1,6 @@
 import { hash } from "node:crypto";
 
+import { addressKey, InstanceLoads } from "./instance-load.ts";
 import type { Target } from "./snapshot.ts";
 
 /**
@@ -17,21 +18,33 @@ export interface Visitor {
   readonly address: string;
 }
 
-/** Chooses an instance for each client. Temporarily excludes instances that do not accept connections. */
+/** Chooses an instance for each request. Temporarily excludes instances that do not accept connections. */
 export class TargetChoice {
+  readonly loads = new InstanceLoads();
   readonly #failed = new Map<string, { readonly count: number; readonly until: number }>();
 
-  /**
-   * Chooses an instance with session affinity. Uses the instance in the client's cookie, or otherwise one derived from the
-   * client's address. Adding or removing an instance reassigns only that instance's clients. An instance in `silent` is
-   * chosen only as a last resort. Returns undefined if no instance is usable.
-   */
-  choose(targets: readonly Target[], visitor: Visitor, silent: ReadonlySet<string>): Target | undefined {
+  /** Returns the instances that are not excluded. Includes the instances in `silent` only if there are no others. */
+  usable(targets: readonly Target[], silent: ReadonlySet<string>): readonly Target[] {
     const now = performance.now();
-    const ready = targets.filter((target) => (this.#failed.get(keyOf(target))?.until ?? 0) <= now);
+    const ready = targets.filter((target) => (this.#failed.get(addressKey(target))?.until ?? 0) <= now);
     const others = ready.filter(({ id }) => !silent.has(id));
-    const usable = others.length > 0 ? others : ready;
+    return others.length > 0 ? others : ready;
+  }
+
+  /**
+   * Chooses a usable instance, or returns undefined if there is none. With `isPerRequest`, uses the least busy instance.
+   * Otherwise, uses the instance in the client's cookie, or one derived from the client's address. Adding or removing an
+   * instance then reassigns only that instance's clients.
+   */
+  choose(
+    targets: readonly Target[],
+    visitor: Visitor,
+    silent: ReadonlySet<string>,
+    isPerRequest: boolean,
+  ): Target | undefined {
+    const usable = this.usable(targets, silent);
     if (usable.length < 2) return usable[0];
+    if (isPerRequest) return this.loads.leastBusy(usable, performance.now());
     const id = COOKIE.exec(visitor.cookie ?? "")?.[1];
     const known = usable.find((target) => target.id === id);
     if (known !== undefined) return known;
@@ -44,21 +57,22 @@ export class TargetChoice {
    * come from attempts that started earlier.
    */
   failed(target: Target): void {
-    const before = this.#failed.get(keyOf(target));
+    const before = this.#failed.get(addressKey(target));
     if (before !== undefined && performance.now() < before.until) return;
     const count = (before?.count ?? 0) + 1;
     const pause = Math.min(LEFT_OUT_MS * 2 ** (count - 1), LEFT_OUT_MS_MAX);
-    this.#failed.set(keyOf(target), { count, until: performance.now() + pause });
+    this.#failed.set(addressKey(target), { count, until: performance.now() + pause });
   }
 
   /** Resets the instance's failure count. */
   answered(target: Target): void {
-    if (this.#failed.size > 0) this.#failed.delete(keyOf(target));
+    if (this.#failed.size > 0) this.#failed.delete(addressKey(target));
   }
 
   /** Forgets instances that no longer exist, because a new instance may reuse their port. */
   keep(targets: readonly Target[]): void {
-    const keys = new Set(targets.map(keyOf));
+    this.loads.keep(targets);
+    const keys = new Set(targets.map(addressKey));
     for (const key of this.#failed.keys()) if (!keys.has(key)) this.#failed.delete(key);
   }
 }
@@ -74,9 +88,9 @@ export function cookieFor(
   isSecure: boolean,
 ): string | undefined {
   if (count < 2 || COOKIE.exec(cookie ?? "")?.[1] === target.id) return undefined;
-  return `slipway=${target.id}; Path=/; HttpOnly; SameSite=Lax${isSecure ? "; Secure" : ""}`;
+  return `slipway=${target.id}${cookieAttributes(isSecure)}`;
 }
 
-function keyOf({ address }: Target): string {
-  return `${address.host} ${address.port}`;
+export function cookieAttributes(isSecure: boolean): string {
+  return isSecure ? "; Path=/; HttpOnly; SameSite=Lax; Secure" : "; Path=/; HttpOnly; SameSite=Lax";
 }

@@ -1,9 +1,17 @@
 import type { HostTraffic } from "../model/interfaces/edge.ts";
-import { countRequest, emptyCounts, SAMPLE_MS, type TrafficSample } from "../model/traffic-counts.ts";
+import {
+  countRequest,
+  emptyCounts,
+  SAMPLE_MS,
+  type SampleVersion,
+  type TrafficSample,
+} from "../model/traffic-counts.ts";
 
 /** The most samples that wait for Slipway, about 60 MB. Above this limit, the oldest samples are dropped. */
 const WAITING_MAX = 50_000;
 const TAKEN_MAX = 1_000;
+/** The status with which a fallback to the live version is counted against the canary. */
+const UNAVAILABLE = 503;
 
 /** The state of a request that has not been counted yet. */
 export interface Measured {
@@ -13,12 +21,16 @@ export interface Measured {
   readonly arrivedAt: number;
   /** The time at which the response headers were sent, from `performance.now()`. 0 until then. */
   headersAt: number;
+  /** The HTTP status that the request was counted with. 0 until then. */
+  status: number;
+  /** The version that the request counts for. Undefined unless its route has a canary. */
+  canary: SampleVersion | undefined;
 }
 
 /** Tracks the last request of each host name, and counts responses by environment until Slipway takes the counts. */
 export class Traffic {
   readonly #hosts = new Map<string, { -readonly [Key in keyof HostTraffic]: HostTraffic[Key] }>();
-  /** The sample that each environment currently counts into. It is also in `#waiting`. */
+  /** The samples that requests are currently counted into, by `keyOf`. They are also in `#waiting`. */
   readonly #current = new Map<string, TrafficSample>();
   /** Oldest first. */
   readonly #waiting: TrafficSample[] = [];
@@ -34,15 +46,31 @@ export class Traffic {
 
   /** Counts a request with an HTTP status. Only the first call for a request has an effect. Allocates once per sample. */
   count(request: Measured, status: number): void {
-    const { environment, arrivedAt, headersAt } = request;
-    if (environment === undefined) return;
+    request.status ||= status;
+    this.#add(request, status, false);
     request.environment = undefined;
+  }
+
+  /** Counts a failure of the canary for a request that is sent to the live version instead. `count` must still be called. */
+  countFallback(request: Measured): void {
+    this.#add(request, UNAVAILABLE, true);
+  }
+
+  #add({ environment, canary, arrivedAt, headersAt }: Measured, status: number, isFallback: boolean): void {
+    if (environment === undefined) return;
     const at = Math.floor(Date.now() / SAMPLE_MS) * SAMPLE_MS;
-    let sample = this.#current.get(environment);
+    const key = keyOf(environment, canary, isFallback);
+    let sample = this.#current.get(key);
     if (sample?.at !== at) {
       if (this.#waiting.length >= WAITING_MAX) this.takeSamples();
-      sample = { environment, at, ...emptyCounts() };
-      this.#current.set(environment, sample);
+      sample = {
+        environment,
+        at,
+        ...emptyCounts(),
+        ...(canary && { canary }),
+        ...(isFallback && { isFallback }),
+      };
+      this.#current.set(key, sample);
       this.#waiting.push(sample);
     }
     countRequest(sample, status, (headersAt || performance.now()) - arrivedAt);
@@ -51,8 +79,10 @@ export class Traffic {
   /** Removes and returns the oldest samples. */
   takeSamples(): readonly TrafficSample[] {
     const taken = this.#waiting.splice(0, TAKEN_MAX);
-    for (const sample of taken)
-      if (this.#current.get(sample.environment) === sample) this.#current.delete(sample.environment);
+    for (const sample of taken) {
+      const key = keyOf(sample.environment, sample.canary, sample.isFallback === true);
+      if (this.#current.get(key) === sample) this.#current.delete(key);
+    }
     return taken;
   }
 
@@ -68,4 +98,9 @@ export class Traffic {
   hosts(): readonly HostTraffic[] {
     return [...this.#hosts.values()].map((host) => ({ ...host }));
   }
+}
+
+function keyOf(environment: string, canary: SampleVersion | undefined, isFallback: boolean): string {
+  if (canary === undefined) return environment;
+  return `${environment} ${canary.deployment} ${canary.region} ${isFallback} ${canary.step}`;
 }

@@ -178,7 +178,8 @@ export class UnderWay {
     const route = this.#hosts.get(host);
     if (route === undefined) return; // A newly started Slipway may not have sent its routes yet.
     const isOpen = (route.state ?? "open") === "open";
-    if (isOpen && route.deployment === deployment && this.#running.has(deployment)) return;
+    const isRouted = route.deployment === deployment || route.canary?.deployment === deployment;
+    if (isOpen && isRouted && this.#running.has(deployment)) return;
     this.#close(stream, route.state === "held" ? LONG_MS : LAST_UNIT_MS);
   }
 

@@ -304,7 +304,19 @@ export class VisitorServer implements Front {
     const host = this.#links.hostAt(request.socket.localPort) ?? asked;
     const visit = String(request.headers[VISIT_HEADER] ?? "");
     const arrivedAt = performance.now();
-    return { request, origin, host, isGone, visit, environment: undefined, arrivedAt, headersAt: 0 };
+    return {
+      request,
+      origin,
+      host,
+      isGone,
+      visit,
+      environment: undefined,
+      arrivedAt,
+      headersAt: 0,
+      status: 0,
+      canary: undefined,
+      split: undefined,
+    };
   }
 
   #challengeAnswer({ url = "" }: IncomingMessage): string | undefined {

@@ -10,6 +10,14 @@ import { clusterTermsOf, parsePlan, termsOf, type Plan } from "../model/plan.ts"
 /** A route without its version. All routes from one pass share the same version. */
 type Route = Omit<EdgeRoute, "version">;
 
+/** A program that must run. */
+interface Wanted {
+  /** The names of its regions. */
+  readonly where: readonly string[];
+  readonly spec: InstanceSpec;
+  readonly balance?: EdgeRoute["balance"];
+}
+
 export interface DesiredStateParts {
   readonly database: Database;
   readonly secrets: Secrets;
@@ -67,8 +75,12 @@ export class DesiredState {
     const routes = await this.#routes(wanted.map(({ spec }) => spec));
     for (const host of this.#told) if (!routes.has(host)) routes.set(host, { deployment: undefined });
     this.#told.clear();
+    const balances = new Map(
+      wanted.flatMap(({ spec, balance }) => (balance ? [[spec.deployment, balance]] : [])),
+    );
     for (const [host, route] of routes) {
-      edge.route(host, { ...route, version: this.#generation });
+      const balance = balances.get(route.deployment ?? "");
+      edge.route(host, { ...route, ...(balance && { balance }), version: this.#generation });
       if (route.deployment !== undefined) this.#told.add(host);
     }
   }
@@ -111,7 +123,7 @@ export class DesiredState {
   }
 
   /** Returns the programs that must run, with their regions. Only an environment's live deployment has workers. */
-  async #wanted(): Promise<readonly { readonly where: readonly string[]; readonly spec: InstanceSpec }[]> {
+  async #wanted(): Promise<readonly Wanted[]> {
     const { database, onWarning } = this.#parts;
     const rows = await database.read
       .selectFrom("deployment")
@@ -140,7 +152,7 @@ export class DesiredState {
           where: where.slice(0, 1),
           spec: each,
         }));
-        return [{ where, spec }, ...workers];
+        return [{ where, spec, balance: plan.settings.balance }, ...workers];
       } catch (error) {
         onWarning(`${row.id} cannot run: ${reasonOf(error)}`);
         return [];

@@ -108,6 +108,17 @@ export class EdgeHarness implements AsyncDisposable {
     return [sum.requests, sum.clientErrors, sum.serverErrors];
   }
 
+  /** Like `counted`, but returns the requests and server errors by "STEP REGION DEPLOYMENT". */
+  countedByVersion(): Readonly<Record<string, readonly number[]>> {
+    const sums: Record<string, [number, number]> = {};
+    for (const { canary, requests, serverErrors } of this.edge.takeSamples()) {
+      const sum = (sums[canary ? `${canary.step} ${canary.region} ${canary.deployment}` : ""] ??= [0, 0]);
+      sum[0] += requests;
+      sum[1] += serverErrors;
+    }
+    return sums;
+  }
+
   /** Sends `request`, half-closes the connection, and returns everything received. */
   async talk(request: string): Promise<string> {
     const socket = connect({ port: this.port, host: "127.0.0.1", allowHalfOpen: true });
