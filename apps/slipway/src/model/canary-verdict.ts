@@ -22,7 +22,7 @@ export interface VersionEvidence {
   /** From 0 to 100. */
   readonly serverErrorPercent: number;
   readonly clientErrorPercent: number;
-  /** Latency percentiles in milliseconds. Absent if the version had no requests. */
+  /** Latency percentiles in milliseconds. Absent if no latency has been measured. */
   readonly latency?: { readonly p50: number; readonly p90: number; readonly p99: number };
 }
 
@@ -37,15 +37,16 @@ export interface Comparison {
 /** A kind of bad request whose share must not be much higher in the canary than in the live version. */
 interface Check {
   readonly name: string;
-  /** The number of bad requests of each version. */
-  readonly live: number;
-  readonly canary: number;
+  readonly live: Share;
+  readonly canary: Share;
   /** The tolerated increase of the share, from 0 to 1. */
   readonly limit: number;
   /** True if a short burst of bad requests must not cause a rollback. */
   readonly toleratesBursts: boolean;
   readonly finding: string;
 }
+
+type ErrorKind = "serverErrors" | "clientErrors";
 
 interface Share {
   readonly count: number;
@@ -68,9 +69,19 @@ const SLOW_LIMITS = [
 ] as const;
 /** A smaller latency difference is irrelevant at any ratio. */
 const IRRELEVANT_MS = 5;
-/** The number of bad requests that a cold start or a single stall can explain at any traffic level. */
+/** The number of bad requests that a single stall can explain at any traffic level. */
 const BURST_REQUESTS = 20;
+/** The part of a step in which latency is not measured. */
+const WARM_UP = 0.1;
 const SEARCH_ROUNDS = 60;
+
+/**
+ * Returns the part of newly arrived counts that the comparison uses. Apply it to both versions before adding up their counts.
+ * A histogram has no times, so it cannot distinguish a cold start from a slow tail later.
+ */
+export function withoutWarmUp(counts: TrafficCounts, progress: number): TrafficCounts {
+  return progress < WARM_UP ? { ...counts, latency: [] } : counts;
+}
 
 /**
  * Compares the requests that both versions have received since the start of a step. The caller may repeat the comparison as
@@ -78,7 +89,7 @@ const SEARCH_ROUNDS = 60;
  *
  * `progress` is the elapsed part of the step, from 0 to 1. Pass it for every comparison before the end of the step. Slow
  * requests and client errors then make the canary unhealthy only if they would exceed the limit for the whole step. Without
- * `progress`, an early comparison can mistake a cold start for a slow release.
+ * `progress`, an early comparison can mistake a short stall for a slow release.
  */
 export function compareVersions(
   live: TrafficCounts,
@@ -99,7 +110,7 @@ export function compareVersions(
   });
   const fewest = Math.min(live.requests, canary.requests);
   const checks = fewest === 0 ? [] : checksOf(live, canary, errorIncrease, latencyFactor);
-  const failed = checks.find((check) => hasFailed(check, live.requests, canary.requests, progress));
+  const failed = checks.find((check) => hasFailed(check, progress));
   if (failed !== undefined) return result("unhealthy", failed.finding);
   const needed = Math.max(minRequests, 1);
   if (fewest < needed) {
@@ -109,9 +120,11 @@ export function compareVersions(
       `The ${version} has received ${fewest} of the ${needed} required requests.`,
     );
   }
-  const open = checks.find((check) => !hasPassed(check, live.requests, canary.requests));
+  const open = checks.find((check) => !hasPassed(check));
   if (open !== undefined)
     return result("not-enough-data", `The comparison of ${open.name} is inconclusive. ${open.finding}`);
+  if (!checks.some(({ name }) => name === "latency"))
+    return result("not-enough-data", "Latency is not measured until the canary has warmed up.");
   if (canary.serverErrors * 2 > canary.requests)
     return result("not-enough-data", "Both versions fail most requests, so the comparison is inconclusive.");
   return result("healthy", "The canary's error rates and latency are within the limits.");
@@ -124,34 +137,18 @@ function checksOf(
   errorIncrease: number,
   latencyFactor: number,
 ): readonly Check[] {
-  const errors = (
-    kind: "serverErrors" | "clientErrors",
-    name: string,
-  ): Omit<Check, "limit" | "toleratesBursts"> => ({
-    name,
-    live: live[kind],
-    canary: canary[kind],
-    finding: `The canary had ${name} in ${shareText(canary[kind], canary)}, and the live version in ${shareText(live[kind], live)}.`,
-  });
+  const errors = (kind: ErrorKind, name: string): Omit<Check, "limit" | "toleratesBursts"> => {
+    const [ofLive, ofCanary] = [
+      { count: live[kind], of: live.requests },
+      { count: canary[kind], of: canary.requests },
+    ];
+    const finding = `The canary had ${name} in ${shareText(ofCanary)}, and the live version in ${shareText(ofLive)}.`;
+    return { name, live: ofLive, canary: ofCanary, finding };
+  };
   // A request that fails is often fast. If the canary fixes such requests, they can become slow or turn into client errors.
-  const fixed = (kind: "serverErrors" | "clientErrors"): number =>
+  const fixed = (kind: ErrorKind): number =>
     Math.max(0, live[kind] / live.requests - canary[kind] / canary.requests);
-  // Shares of slow requests are compared instead of percentiles. A percentile jumps if it lies between two typical latencies.
-  const latencies = SLOW_LIMITS.map(({ percent, limit }): Check => {
-    const liveBucket = bucketOf(percentile(live, percent));
-    const liveMs = bucketEnd(liveBucket);
-    const canaryBucket = bucketOf(Math.max(liveMs * latencyFactor, liveMs + IRRELEVANT_MS));
-    const slow = { live: countAbove(live, liveBucket), canary: countAbove(canary, canaryBucket) };
-    return {
-      name: "latency",
-      ...slow,
-      limit: limit + fixed("serverErrors") + fixed("clientErrors"),
-      toleratesBursts: true,
-      finding:
-        `The canary took more than ${rounded(bucketEnd(canaryBucket))} ms for ${shareText(slow.canary, canary)}. ` +
-        `The live version took more than ${rounded(liveMs)} ms for ${shareText(slow.live, live)}.`,
-    };
-  });
+  const fixedErrors = fixed("serverErrors") + fixed("clientErrors");
   return [
     { ...errors("serverErrors", "server errors"), limit: errorIncrease / 100, toleratesBursts: false },
     {
@@ -159,24 +156,40 @@ function checksOf(
       limit: CLIENT_ERROR_LIMIT + fixed("serverErrors"),
       toleratesBursts: true,
     },
-    ...latencies,
+    ...latencyChecks(timed(live), timed(canary), latencyFactor, fixedErrors),
   ];
 }
 
+/** Compares shares of slow requests instead of percentiles, because a percentile between two typical latencies is unstable. */
+function latencyChecks(
+  live: TrafficCounts,
+  canary: TrafficCounts,
+  factor: number,
+  allowance: number,
+): readonly Check[] {
+  if (live.requests === 0 || canary.requests === 0) return [];
+  return SLOW_LIMITS.map(({ percent, limit }) => {
+    const liveBucket = bucketOf(percentile(live, percent));
+    const liveMs = bucketEnd(liveBucket);
+    const canaryBucket = bucketOf(Math.max(liveMs * factor, liveMs + IRRELEVANT_MS));
+    const slow = { live: shareAbove(live, liveBucket), canary: shareAbove(canary, canaryBucket) };
+    const finding =
+      `The canary took more than ${rounded(bucketEnd(canaryBucket))} ms for ${shareText(slow.canary)}. ` +
+      `The live version took more than ${rounded(liveMs)} ms for ${shareText(slow.live)}.`;
+    return { name: "latency", ...slow, limit: limit + allowance, toleratesBursts: true, finding };
+  });
+}
+
 /** Returns true if the increase is certainly above the limit. */
-function hasFailed(check: Check, liveRequests: number, canaryRequests: number, progress: number): boolean {
-  const { toleratesBursts } = check;
-  const live = { count: check.live, of: liveRequests };
-  const canary = { count: check.canary - (toleratesBursts ? BURST_REQUESTS : 0), of: canaryRequests };
+function hasFailed(check: Check, progress: number): boolean {
+  const { live, toleratesBursts } = check;
+  const canary = { ...check.canary, count: check.canary.count - (toleratesBursts ? BURST_REQUESTS : 0) };
   const limit = toleratesBursts ? check.limit / Math.min(Math.max(progress, 0), 1) : check.limit;
   return increaseOf(live, canary) > limit && evidenceAgainst(limit, live, canary) >= PROOF_OF_HARM;
 }
 
 /** Returns true if the measured increase is within the limit, and the true increase is certainly below twice the limit. */
-function hasPassed(check: Check, liveRequests: number, canaryRequests: number): boolean {
-  const live = { count: check.live, of: liveRequests };
-  const canary = { count: check.canary, of: canaryRequests };
-  const { limit } = check;
+function hasPassed({ live, canary, limit }: Check): boolean {
   return increaseOf(live, canary) <= limit && evidenceAgainst(2 * limit, live, canary) >= PROOF_OF_HEALTH;
 }
 
@@ -207,30 +220,44 @@ function divergence({ count, of }: Share, expected: number): number {
   return term(count, expected) + term(of - count, 1 - expected);
 }
 
-function countAbove({ latency }: TrafficCounts, bucket: number): number {
-  return latency.slice(bucket + 1).reduce((sum, count) => sum + count, 0);
+function shareAbove({ requests, latency }: TrafficCounts, bucket: number): Share {
+  return { count: sumOf(latency.slice(bucket + 1)), of: requests };
+}
+
+/** Returns the counts with only the requests whose latency was measured. See `withoutWarmUp`. */
+function timed(counts: TrafficCounts): TrafficCounts {
+  return { ...counts, requests: sumOf(counts.latency) };
+}
+
+function sumOf(numbers: readonly number[]): number {
+  return numbers.reduce((sum, each) => sum + each, 0);
 }
 
 function evidenceOf(counts: TrafficCounts): VersionEvidence {
   const { requests, serverErrors, clientErrors } = counts;
+  const measured = timed(counts);
   return {
     requests,
     serverErrors,
     clientErrors,
-    serverErrorPercent: percentOf(serverErrors, counts),
-    clientErrorPercent: percentOf(clientErrors, counts),
-    ...(requests > 0 && {
-      latency: { p50: percentile(counts, 50), p90: percentile(counts, 90), p99: percentile(counts, 99) },
+    serverErrorPercent: percentOf({ count: serverErrors, of: requests }),
+    clientErrorPercent: percentOf({ count: clientErrors, of: requests }),
+    ...(measured.requests > 0 && {
+      latency: {
+        p50: percentile(measured, 50),
+        p90: percentile(measured, 90),
+        p99: percentile(measured, 99),
+      },
     }),
   };
 }
 
-function shareText(count: number, counts: TrafficCounts): string {
-  return `${count} of ${counts.requests} requests (${percentOf(count, counts)}%)`;
+function shareText(share: Share): string {
+  return `${share.count} of ${share.of} requests (${percentOf(share)}%)`;
 }
 
-function percentOf(count: number, { requests }: TrafficCounts): number {
-  return requests === 0 ? 0 : rounded((100 * count) / requests);
+function percentOf({ count, of }: Share): number {
+  return of === 0 ? 0 : rounded((100 * count) / of);
 }
 
 function rounded(value: number): number {

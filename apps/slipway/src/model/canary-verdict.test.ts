@@ -1,0 +1,86 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { compareVersions, withoutWarmUp } from "./canary-verdict.ts";
+import { HARMFUL, HEALTHY, simulate } from "./testing/canary-simulation.ts";
+import { countRequest, emptyCounts } from "./traffic-counts.ts";
+
+/** Builds counts from groups of [requests, status, milliseconds]. */
+function counts(...groups) {
+  const sum = emptyCounts();
+  for (const [requests, status, ms] of groups)
+    for (let index = 0; index < requests; index++) countRequest(sum, status, ms);
+  return sum;
+}
+
+const LIVE = counts([9_950, 200, 20], [50, 500, 20]);
+const verdictOf = (...parameters) => compareVersions(...parameters).verdict;
+
+test("the evidence has the counts, the rates, the percentiles and the reason", () => {
+  const { verdict, reason, live, canary } = compareVersions(LIVE, counts([450, 200, 20], [50, 503, 20]));
+  assert.equal(verdict, "unhealthy");
+  assert.equal(
+    reason,
+    "The canary had server errors in 50 of 500 requests (10%), and the live version in 50 of 10000 requests (0.5%).",
+  );
+  assert.deepEqual([live.requests, live.serverErrorPercent, canary.serverErrors], [10_000, 0.5, 50]);
+  assert(Math.abs(canary.latency.p99 - 20) < 2);
+});
+
+test("too little traffic or an inconclusive comparison is never healthy", () => {
+  const [none, down] = [emptyCounts(), counts([5_000, 500, 20])];
+  for (const [live, canary, limits] of [
+    [none, none, { minRequests: 0 }],
+    [LIVE, none],
+    [none, LIVE],
+    [LIVE, counts([999, 200, 20]), { minRequests: 1_000 }],
+    [LIVE, counts([20, 200, 20]), { minRequests: 1 }],
+    [LIVE, counts([194, 200, 20], [6, 500, 20])],
+    [LIVE, counts([180, 200, 20], [20, 200, 900])],
+    [down, down],
+    [withoutWarmUp(LIVE, 0), withoutWarmUp(LIVE, 0)],
+  ])
+    assert.equal(verdictOf(live, canary, limits), "not-enough-data");
+});
+
+test("a canary that fails every request is unhealthy after a few requests", () => {
+  assert.equal(verdictOf(counts([100, 200, 20]), counts([5, 503, 0]), {}, 0), "unhealthy");
+  assert.equal(verdictOf(counts([100, 200, 20]), counts([1, 503, 0]), {}, 0), "not-enough-data");
+});
+
+test("a canary that fixes fast failures is not slow", () => {
+  for (const status of [404, 500])
+    assert.equal(verdictOf(counts([5_000, status, 1]), counts([500, 200, 80])), "healthy");
+});
+
+test("errors count during the warm-up, and a stall early in a step is not a slow release", () => {
+  assert.equal(verdictOf(LIVE, withoutWarmUp(counts([50, 500, 1]), 0), {}, 0), "unhealthy");
+  const stalled = counts([900, 200, 20], [100, 200, 900]);
+  assert.deepEqual(
+    [verdictOf(LIVE, stalled, {}, 0.2), verdictOf(LIVE, stalled, {}, 1)],
+    ["not-enough-data", "unhealthy"],
+  );
+});
+
+test("the limits apply", () => {
+  const [failing, slow] = [counts([9_600, 200, 20], [400, 500, 20]), counts([1_000, 200, 50])];
+  assert.deepEqual(
+    [verdictOf(LIVE, failing), verdictOf(LIVE, failing, { errorIncrease: 5 })],
+    ["unhealthy", "healthy"],
+  );
+  assert.deepEqual(
+    [verdictOf(LIVE, slow), verdictOf(LIVE, slow, { latencyFactor: 3 })],
+    ["unhealthy", "healthy"],
+  );
+});
+
+for (const [name, release] of Object.entries(HEALTHY))
+  test(`a healthy release is not rolled back: ${name}`, () => {
+    const outcomes = simulate(release, { runs: 10, percent: 5, canaryRequests: 1_000 });
+    assert(outcomes.unhealthy === 0 && outcomes.healthy >= 7, JSON.stringify(outcomes));
+  });
+
+for (const [name, release] of Object.entries(HARMFUL))
+  test(`a harmful release is rolled back during the first step: ${name}`, () => {
+    assert.equal(simulate(release, { runs: 10, percent: 5, canaryRequests: 1_000 }).unhealthy, 10);
+  });
