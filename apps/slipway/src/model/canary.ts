@@ -1,7 +1,7 @@
 /** The stored state of a canary rollout, and the pure rules that advance it. See docs/slipway/canary.md. */
 
 import type { CanarySettings } from "./canary-settings.ts";
-import { compareVersions, type CanaryLimits, type Comparison } from "./canary-verdict.ts";
+import { compareVersions, withoutWarmUp, type CanaryLimits, type Comparison } from "./canary-verdict.ts";
 import type { EdgeCanary } from "./interfaces/edge.ts";
 import { addCounts, emptyCounts, type TrafficCounts } from "./traffic-counts.ts";
 
@@ -120,11 +120,12 @@ export function addMeasurement(deployment: string, canary: Canary, more: Measure
     live: emptyCounts(),
     canary: emptyCounts(),
   };
-  addCounts(sum.live, more.live);
-  addCounts(sum.canary, more.canary);
+  const progress = Math.min(1, step.measuredMs / step.durationMs);
+  // The canary has already warmed up in the regions that have completed their steps.
+  for (const version of ["live", "canary"] as const)
+    addCounts(sum[version], region === step.region ? withoutWarmUp(more[version], progress) : more[version]);
   step.counts = counts.includes(sum) ? counts : [...counts, sum];
   // Compare all regions again, because the verdicts depend on the progress.
-  const progress = Math.min(1, step.measuredMs / step.durationMs);
   step.evidence = step.counts.map((each) => ({
     region: each.region,
     ...compareVersions(each.live, each.canary, canary.limits, progress),
