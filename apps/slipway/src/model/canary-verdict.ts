@@ -65,12 +65,12 @@ const CLIENT_ERROR_LIMIT = 0.1;
 const SLOW_LIMITS = [
   { percent: 50, limit: 0.1 },
   { percent: 90, limit: 0.05 },
-  { percent: 99, limit: 0.025 },
+  { percent: 99, limit: 0.03 },
 ] as const;
 /** A smaller latency difference is irrelevant at any ratio. */
 const IRRELEVANT_MS = 5;
 /** The number of bad requests that a single stall can explain at any traffic level. */
-const BURST_REQUESTS = 20;
+const BURST_REQUESTS = 10;
 /** The part of a step in which latency is not measured. */
 const WARM_UP = 0.1;
 const SEARCH_ROUNDS = 60;
@@ -184,7 +184,8 @@ function latencyChecks(
 function hasFailed(check: Check, progress: number): boolean {
   const { live, toleratesBursts } = check;
   const canary = { ...check.canary, count: check.canary.count - (toleratesBursts ? BURST_REQUESTS : 0) };
-  const limit = toleratesBursts ? check.limit / Math.min(Math.max(progress, 0), 1) : check.limit;
+  const measuredPart = Math.min(Math.max((progress - WARM_UP) / (1 - WARM_UP), 0), 1);
+  const limit = toleratesBursts ? check.limit / measuredPart : check.limit;
   return increaseOf(live, canary) > limit && evidenceAgainst(limit, live, canary) >= PROOF_OF_HARM;
 }
 

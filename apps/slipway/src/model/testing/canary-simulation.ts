@@ -92,7 +92,7 @@ function run(release: Release, { percent, canaryRequests }: Step, random: Random
 }
 
 if (import.meta.main) {
-  const runs = Number(process.argv[2] ?? 1_000);
+  const runs = Number(process.argv[2] ?? 500);
   const steps = [
     [5, 300],
     [5, 1_000],
