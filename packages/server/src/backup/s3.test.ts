@@ -59,6 +59,12 @@ async function lockedBucket(t, faults = {}) {
   return { store, bucket, put };
 }
 
+test("a stream of unknown size is stored even if the response that completes the upload is lost", async (t) => {
+  const { store, bucket } = await lockedBucket(t, { complete: [(_, carryOut) => carryOut()] });
+  await bucket.putStream("key", ReadableStream.from([LARGE]), 1);
+  assert.ok(LARGE.equals(store.object));
+});
+
 test("a locked bucket accepts an object, even after a stalled connection", async (t) => {
   const { store, put } = await lockedBucket(t, { whole: [refusal(400, "RequestTimeout"), refusal(408, "")] });
   await put(Buffer.from("small"));

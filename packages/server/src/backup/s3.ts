@@ -111,6 +111,19 @@ export class S3Bucket {
       await this.#send({ method: "PUT", key, body });
       return;
     }
+    await this.#putParts(key, contents, partBytes);
+  }
+
+  /**
+   * Writes an object whose size is known only approximately. It can be up to twice as large as `estimatedBytes`, or 156 GiB
+   * if that is more. If `source` throws, the object is not created. `source` must not be empty.
+   */
+  async putStream(key: string, source: AsyncIterable<Uint8Array>, estimatedBytes: number): Promise<void> {
+    await this.#putParts(key, source, Math.max(PART_BYTES_MIN, Math.ceil((2 * estimatedBytes) / PARTS_MAX)));
+  }
+
+  async #putParts(key: string, contents: AsyncIterable<Uint8Array>, partBytes: number): Promise<void> {
+    let bytes = 0;
     const { text: begun } = await this.#send({ method: "POST", key, query: { uploads: "" } });
     const uploadId = element(begun, "UploadId") ?? "";
     try {
@@ -118,6 +131,7 @@ export class S3Bucket {
       let partNumber = 0;
       for await (const body of partsOf(contents, partBytes)) {
         partNumber += 1;
+        bytes += body.length;
         const query = { partNumber: String(partNumber), uploadId };
         const { response } = await this.#send({ method: "PUT", key, query, body, isUnderWay: true });
         list += `<Part><PartNumber>${partNumber}</PartNumber><ETag>${response.headers.get("etag") ?? ""}</ETag></Part>`;
