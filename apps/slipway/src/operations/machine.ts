@@ -1,5 +1,6 @@
 import { statfs } from "node:fs/promises";
 
+import type { BackupStatus } from "../model/backup-status.ts";
 import { isDeploymentOf } from "../model/deployment-id.ts";
 import { RUNNING } from "../model/deployment-status.ts";
 import type { Scope } from "../model/scope.ts";
@@ -20,18 +21,21 @@ export interface MachineView {
   readonly instances: { readonly wanted: number; readonly max: number };
   /** The free and total space of the data directory's disk, in bytes. */
   readonly disk: { readonly free: number; readonly size: number };
+  /** The state of scheduled backups. Absent without a schedule, and for tokens that are limited to projects. */
+  readonly backups?: BackupStatus;
 }
 
 export interface MachineFacts {
   readonly dataDirectory: string;
   readonly program: string;
+  readonly backups?: BackupStatus | undefined;
   readonly urlOf: (host: string) => string;
 }
 
 /** Describes the machine. With a scope, counts only the instances of its projects. */
 export async function viewMachine(
   core: Core,
-  { dataDirectory, program, urlOf }: MachineFacts,
+  { dataDirectory, program, backups, urlOf }: MachineFacts,
   scope?: Scope,
 ): Promise<MachineView> {
   const { database, regions, instancesMax, baseDomain } = core;
@@ -54,5 +58,6 @@ export async function viewMachine(
     }),
     instances: { wanted, max: instancesMax },
     disk: { free: bavail * bsize, size: blocks * bsize },
+    ...(backups === undefined || scope !== undefined ? {} : { backups }),
   };
 }

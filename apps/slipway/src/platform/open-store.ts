@@ -1,6 +1,6 @@
 import { join } from "node:path";
 
-import { HoldfastError, openBucket } from "@holdfast/server";
+import { HoldfastError, openBucket, type S3Options } from "@holdfast/server";
 
 import { reasonOf } from "../model/error-reason.ts";
 import type { Blobs } from "../model/interfaces/blobs.ts";
@@ -86,11 +86,15 @@ export function bucketOf(
   { address, ...given }: BucketConfig,
   environment: Config["environment"],
   signal?: AbortSignal,
+  { subject, retries }: { readonly subject: string; readonly retries: S3Options } = {
+    subject: "--store",
+    retries: PATIENCE,
+  },
 ): ReturnType<typeof openBucket> {
   try {
-    return openBucket(address, { ...given, ...PATIENCE, environment, ...(signal && { signal }) });
+    return openBucket(address, { ...given, ...retries, environment, ...(signal && { signal }) });
   } catch (error) {
     if (!(error instanceof HoldfastError)) throw error;
-    throw new UsageError(`--store: ${error.message.replace(/\.$/, "")}.\n${error.hint}`);
+    throw new UsageError(`${subject}: ${error.message.replace(/\.$/, "")}.\n${error.hint}`);
   }
 }

@@ -18,12 +18,15 @@ import { whenServed } from "../operations/when-served.ts";
 import { killLeftovers } from "../processes/leftovers.ts";
 import type { Repositories } from "../sources/repositories.ts";
 import { defineServices, servablesOf } from "../workflows/services.ts";
+import { BackupSchedule } from "./backup/backup-schedule.ts";
 import { settleRestored } from "./backup/first-start.ts";
 import { RunningBackups } from "./backup/running-backups.ts";
+import { removeBackupStatus } from "./backup/status-file.ts";
 import type { Config } from "./config.ts";
 import { programOf } from "./installation.ts";
 import { disown, resumePaused } from "./left-running.ts";
 import { openMachine, type LocalMachine, type PlatformEvents } from "./local-machine.ts";
+import { systemClock } from "./system-clock.ts";
 import { upgradeData } from "./upgrade/upgrade.ts";
 
 /**
@@ -57,6 +60,7 @@ export class Platform extends Operations {
   readonly #engine: Holdfast;
   readonly #machine: LocalMachine;
   readonly #program: string;
+  readonly #schedule: BackupSchedule | undefined;
   readonly #watch: Watch;
   readonly #news: InstanceNews;
 
@@ -68,6 +72,7 @@ export class Platform extends Operations {
     readonly leftovers: number;
     readonly edgePort: number;
     readonly events: PlatformEvents;
+    readonly schedule: BackupSchedule | undefined;
   }) {
     const { core } = parts;
     const { onDeployment, onWarning } = parts.events;
@@ -83,6 +88,8 @@ export class Platform extends Operations {
     this.repositories = parts.machine.repositories;
     this.images = parts.machine.images;
     this.backups = new RunningBackups(parts.machine, parts.engine, onWarning);
+    this.#schedule = parts.schedule;
+    this.#schedule?.start((signal) => this.backups.open("schedule", signal));
     const history = new TrafficHistory(join(parts.machine.dataDirectory, "traffic.db"), onWarning);
     this.traffic = new Traffic(core, history);
     this.traffic.start(onWarning);
@@ -102,6 +109,18 @@ export class Platform extends Operations {
 
   /** Recovers state and resumes interrupted work. The caller must hold the data directory's lock. */
   static async open(config: Config, events: PlatformEvents): Promise<Platform> {
+    const { backups, dataDirectory, environment } = config;
+    const schedule =
+      backups &&
+      new BackupSchedule({
+        ...backups,
+        dataDirectory,
+        environment,
+        clock: systemClock,
+        onWarning: events.onWarning,
+      });
+    if (schedule === undefined) removeBackupStatus(dataDirectory);
+
     // 1. Kill processes left over from an earlier run, so that they cannot modify the files that the following steps read.
     const leftovers = killLeftovers(config.dataDirectory);
     resumePaused(config.dataDirectory);
@@ -133,7 +152,7 @@ export class Platform extends Operations {
     await machine.desired.apply();
     const edgePort = await machine.edge.listen(config.edgePort);
     const program = programOf(config.environment);
-    return new Platform({ core, engine, machine, program, leftovers, edgePort, events });
+    return new Platform({ core, engine, machine, program, leftovers, edgePort, events, schedule });
   }
 
   /** Aborts when `close` is called. */
@@ -149,7 +168,12 @@ export class Platform extends Operations {
     const { dataDirectory } = this.#machine;
     return viewMachine(
       this.#core,
-      { dataDirectory, program: this.#program, urlOf: (host) => this.urlOf(host) },
+      {
+        dataDirectory,
+        program: this.#program,
+        backups: this.#schedule?.status,
+        urlOf: (host) => this.urlOf(host),
+      },
       scope,
     );
   }
@@ -194,6 +218,7 @@ export class Platform extends Operations {
     this.#closing.abort();
     if (options.keep !== true) disown(this.#machine.dataDirectory);
     this.#machine.closeStore();
+    await this.presence.ifThere(Promise.resolve(this.#schedule?.close()));
     await this.presence.ifThere(Promise.all([this.#watch.close(), this.#news.close()]));
     await this.#machine.edge.close(options);
     await this.traffic.close();

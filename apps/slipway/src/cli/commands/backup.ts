@@ -10,29 +10,42 @@ import { reasonOf } from "../../model/error-reason.ts";
 import { properties } from "../../model/properties.ts";
 import { BackupError } from "../../platform/backup/backup-error.ts";
 import { MANIFEST, readBackup, type Manifest } from "../../platform/backup/backup-file.ts";
+import type { BackupInput } from "../../platform/backup/restore.ts";
 import { dataDirectoryOf, readConfig, UsageError, type GivenSettings } from "../../platform/config.ts";
 import { SlipwayError } from "../../web/api/client.ts";
 import type { CommandContext } from "../command-context.ts";
 import { isNotRunning, namedAddress } from "../connection.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Runner } from "../runner.ts";
+import { bucketInput, isBucketUrl, listBackups } from "./bucket-backups.ts";
 
 const BYTES_PER_MB = 1024 * 1024;
+
+interface BackupOptions {
+  readonly check?: boolean;
+  readonly list?: boolean;
+}
 
 /** Adds the `backup` command. Backup and restore load the engine and the database lazily, because most commands need neither. */
 export function addBackup(program: Command, run: Runner): void {
   program
     .command("backup")
     .argument("[file]", "output file or directory; default: the current directory")
-    .option("--check", "verify an existing backup file instead of creating one")
+    .option("--check", "verify an existing backup, given as a file or an s3:// URL")
+    .option("--list", "list the scheduled backups at the given s3://bucket/prefix; default: --backup-to")
     .summary("back up all data to one file")
     .description(
       "Back up projects, variables, artifacts and application files to one file. Slipway can be running or stopped. The file contains all secrets.",
     )
     .action(
-      run((context, file: string | undefined, { check }: { readonly check?: boolean }) =>
-        check === true ? checkFile(context, file) : backUp(context, file ?? "."),
-      ),
+      run((context, file: string | undefined, { check, list }: BackupOptions) => {
+        if (check === true && list === true) throw new UsageError("Specify either --check or --list.");
+        if (list === true)
+          return explained("backup_failed", "The backups could not be listed", () =>
+            listBackups(context, file),
+          );
+        return check === true ? checkFile(context, file) : backUp(context, file ?? ".");
+      }),
     );
 }
 
@@ -88,6 +101,8 @@ function removedAtSignal(path: string): Disposable {
 function newFile({ caller }: CommandContext, given: string): string {
   if (given === "-")
     throw new UsageError("A backup must be written to a file. To stream a backup, use POST /v1/backups.");
+  if (isBucketUrl(given))
+    throw new UsageError("This command writes a file. To back up to S3, start Slipway with --backup-to.");
   const path = resolve(caller.folder, given);
   const isFolder = given.endsWith("/") || (existsSync(path) && statSync(path).isDirectory());
   const file = isFolder
@@ -139,10 +154,11 @@ async function openBackup(context: CommandContext): Promise<PackedBackup> {
 
 async function checkFile(context: CommandContext, given: string | undefined): Promise<void> {
   if (given === undefined) throw new UsageError("--check requires a backup file.");
-  const file = existingFile(context, given);
+  const input = await inputOf(context, given);
+  const file = input.name;
   const { checkBackup } = await import("../../platform/backup/restore.ts");
   const manifest = await explained("backup_failed", "The backup could not be verified", () =>
-    checkBackup(file),
+    checkBackup(input),
   );
   const { time, projects, lacks } = manifest;
   context.answer({ file, time, projects, lacks }, () =>
@@ -174,11 +190,11 @@ export async function restoreFile(context: CommandContext, given: string): Promi
     throw new UsageError(
       "A backup can only be restored to a local directory. Specify the directory with --data.",
     );
-  const file = existingFile(context, given);
+  const input = await inputOf(context, given);
   const directory = dataDirectoryOf(options, caller.environment, caller.folder);
   const { restoreInto } = await import("../../platform/backup/restore.ts");
   const manifest = await explained("restore_failed", "Nothing was restored", () =>
-    restoreInto(directory, file),
+    restoreInto(directory, input),
   );
   const { time, projects, lacks } = manifest;
   const deletions = projects.flatMap(({ name, dueAt }) =>
@@ -186,7 +202,7 @@ export async function restoreFile(context: CommandContext, given: string): Promi
       ? []
       : `${name} is scheduled for deletion on ${new Date(dueAt).toISOString()}. If Slipway starts after that time, the deletion is postponed by three days. To keep the project, start Slipway and run: ${context.command(`restore ${name}`)}`,
   );
-  context.answer({ restored: file, directory, time, projects, lacks }, () =>
+  context.answer({ restored: input.name, directory, time, projects, lacks }, () =>
     [
       `Restored ${projectsText(manifest)} as of ${time} to ${directory}.`,
       ...lacksText(manifest),
@@ -194,6 +210,12 @@ export async function restoreFile(context: CommandContext, given: string): Promi
       `Start Slipway with the same options as the original server: ${context.command("serve")}`,
     ].join("\n"),
   );
+}
+
+async function inputOf(context: CommandContext, given: string): Promise<BackupInput> {
+  if (isBucketUrl(given)) return bucketInput(context, given);
+  const file = existingFile(context, given);
+  return { name: file, read: () => createReadStream(file, { highWaterMark: BYTES_PER_MB }) };
 }
 
 function existingFile({ caller }: CommandContext, given: string): string {

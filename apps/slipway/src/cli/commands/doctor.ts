@@ -12,6 +12,7 @@ import { readConfig, type Config, type GivenSettings } from "../../platform/conf
 import { isAlive, readRunFacts } from "../../platform/data-lock.ts";
 import type { Finding } from "../../platform/examine-connectors.ts";
 import { findRows } from "../../platform/rows/whereabouts.ts";
+import { reportBackups } from "../../text/backup-report.ts";
 import type { CommandContext } from "../command-context.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Runner } from "../runner.ts";
@@ -79,6 +80,7 @@ async function examine({ caller, options }: CommandContext): Promise<readonly Fi
     freeSpace(dataDirectory),
     ...(await findDatabase(config, isRunning)),
     ...(await examineConnectors(config)),
+    ...(await findBackups(dataDirectory)),
     isRunning
       ? { subject: "Slipway", isFine: true, text: `running as process ${run.pid} at ${run.control}` }
       : { subject: "Slipway", isFine: true, text: `not running on ${dataDirectory}` },
@@ -100,6 +102,15 @@ async function findDatabase(config: Config, isRunning: boolean): Promise<readonl
     ];
   const { examineRows } = await import("../../platform/rows/examine-rows.ts");
   return [{ subject, ...(await examineRows(config, isRunning)) }];
+}
+
+/** Reports the state that Slipway last saved, which is also available while Slipway is stopped. */
+async function findBackups(dataDirectory: string): Promise<readonly Finding[]> {
+  const { readBackupStatus } = await import("../../platform/backup/status-file.ts");
+  const status = readBackupStatus(dataDirectory);
+  if (status === undefined) return [];
+  const { isFine, lines } = reportBackups(status, Date.now());
+  return [{ subject: "backups", isFine, text: lines.join(" ") }];
 }
 
 async function findTool({ subject, command, without }: (typeof TOOLS)[number]): Promise<Finding> {

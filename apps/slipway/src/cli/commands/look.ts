@@ -7,6 +7,7 @@ import { shownLine } from "../../builders/build-log.ts";
 import { UNDER_WAY } from "../../model/deployment-status.ts";
 import { troubleWords } from "../../model/instance-trouble.ts";
 import type { DeploymentView, ProjectView } from "../../operations/views.ts";
+import { reportBackups } from "../../text/backup-report.ts";
 import { certificateProblems } from "../../text/certificate-words.ts";
 import { describeDeployment, liveText } from "../../text/deployment-report.ts";
 import { formatWhen } from "../../text/elapsed.ts";
@@ -77,9 +78,10 @@ async function showAll(context: CommandContext): Promise<void> {
   // code or hint.
   const projects = await client.projects();
   const status = await client.status();
+  const { backups } = await client.machine();
   // Piped output is JSON, for backward compatibility.
   if (options.json === true || !caller.terminal.screen.isTerminal) {
-    context.print(JSON.stringify(status, null, 2));
+    context.print(JSON.stringify({ ...status, backups }, null, 2));
     return;
   }
   const now = Date.now();
@@ -93,13 +95,12 @@ async function showAll(context: CommandContext): Promise<void> {
         ?.url ?? "",
     ]),
   );
-  if (rows.length === 0)
-    return context.print(
-      `Nothing has been deployed. To get started: ${context.command("deploy path/to/app")}`,
-    );
   context.print(
-    formatTable(["PROJECT", "ENVIRONMENT", "STATE", "DEPLOYMENT", "ADDRESS"], rows, caller.terminal),
+    rows.length === 0
+      ? `Nothing has been deployed. To get started: ${context.command("deploy path/to/app")}`
+      : formatTable(["PROJECT", "ENVIRONMENT", "STATE", "DEPLOYMENT", "ADDRESS"], rows, caller.terminal),
   );
+  if (backups !== undefined) context.print(`\nBackups\n  ${reportBackups(backups, now).lines.join("\n  ")}`);
   const domains = status.apps.flatMap((each) => each.domains ?? []);
   const problems = certificateProblems(domains, now);
   if (problems.length > 0) context.print(`\nCertificates\n${problems.join("\n")}`);

@@ -58,7 +58,7 @@ export function addProjectCommands(program: Command, run: Runner): void {
     .argument("<project|file>")
     .summary("restore a deleted project or a backup")
     .description(
-      "Given a project, cancel its scheduled deletion and restart its live deployments. Given a backup file, verify it and restore it to an empty data directory (--data). The live deployments restart when Slipway next starts on that directory.",
+      "Given a project, cancel its scheduled deletion and restart its live deployments. Given a backup file or its s3:// URL, verify it and restore it to an empty data directory (--data). The live deployments restart when Slipway next starts on that directory.",
     )
     .action(
       run(async (context, what: string) => {

@@ -48,6 +48,8 @@ export interface Backup extends PackedBackup {
   readonly contents: AsyncGenerator<Uint8Array, void, undefined>;
   /** The environments that have a live version in the backup. */
   readonly served: readonly string[];
+  /** The files that Slipway was not allowed to read. */
+  readonly lacks: readonly string[];
 }
 
 /**
@@ -86,6 +88,7 @@ export async function makeBackup(source: BackupSource): Promise<Backup> {
     bytes: manifest.bytes,
     contents: packBackup(manifest, entries()),
     served: rows.served,
+    lacks: manifest.lacks,
     [Symbol.asyncDispose]: () => kept.disposeAsync(),
   };
 }

@@ -5,7 +5,7 @@
  * Slipway does not start on a directory that has this marker, and the next restore deletes what the previous one wrote.
  */
 
-import { chmodSync, createReadStream, existsSync, lstatSync, readdirSync, rmSync, statfsSync } from "node:fs";
+import { chmodSync, existsSync, lstatSync, readdirSync, rmSync, statfsSync } from "node:fs";
 import { chmod, rename, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 
@@ -32,18 +32,25 @@ const PARTS = [ROWS, "engine", "secrets.key", "certificates", "uploads", "store"
 const NO_DATA = ["lock.db", "lock.db-journal", "run.json", ".gitignore", "lost+found", CONFIG_FILE];
 const PRIVATE_FOLDER = 0o700;
 
+/** A backup in a file or a bucket. A restore reads it twice: first to verify it, and then to unpack it. */
+export interface BackupInput {
+  /** The path or URL, for messages. */
+  readonly name: string;
+  readonly read: () => AsyncIterable<Uint8Array> & AsyncDisposable;
+}
+
 /** Reads the whole backup, and throws `BackupError` unless this Slipway can restore it. */
-export async function checkBackup(file: string): Promise<Manifest> {
-  await using stream = createReadStream(file, { highWaterMark: PIECE_BYTES });
-  const manifest = await readBackup(stream, file);
-  if (!manifest.schema.every((name) => name in migrations)) throw tooNew(file);
+export async function checkBackup(input: BackupInput): Promise<Manifest> {
+  await using stream = input.read();
+  const manifest = await readBackup(stream, input.name);
+  if (!manifest.schema.every((name) => name in migrations)) throw tooNew(input.name);
   return manifest;
 }
 
 /** Restores the backup. Throws `BackupError` or `DataLockedError`. A failed restore leaves no data in the directory. */
-export async function restoreInto(directory: string, file: string): Promise<Manifest> {
+export async function restoreInto(directory: string, input: BackupInput): Promise<Manifest> {
   requireEmpty(directory);
-  const manifest = await checkBackup(file);
+  const manifest = await checkBackup(input);
   const lock = lockData(directory, { pid: process.pid, startedAt: new Date().toISOString() });
   try {
     requireEmpty(directory); // Slipway may have run on the directory during the check.
@@ -54,11 +61,13 @@ export async function restoreInto(directory: string, file: string): Promise<Mani
     try {
       removeParts(directory);
       requireSpace(directory, manifest.bytes);
-      await unpack(file, directory, manifest);
+      await unpack(input, directory, manifest);
     } catch (error) {
       removeParts(directory);
       rmSync(mark);
-      throw error instanceof BackupVersionError || error instanceof StoreFormatError ? tooNew(file) : error;
+      throw error instanceof BackupVersionError || error instanceof StoreFormatError
+        ? tooNew(input.name)
+        : error;
     }
     await syncDirectory(directory);
     await rename(mark, join(directory, RESTORED));
@@ -69,15 +78,15 @@ export async function restoreInto(directory: string, file: string): Promise<Mani
   }
 }
 
-async function unpack(file: string, directory: string, manifest: Manifest): Promise<void> {
-  await using stream = createReadStream(file, { highWaterMark: PIECE_BYTES });
+async function unpack(input: BackupInput, directory: string, manifest: Manifest): Promise<void> {
+  await using stream = input.read();
   await using unpacker = new Unpacker(resolve(directory), manifest.dataDirectory);
-  await readBackup(stream, file, async (entry) => {
+  await readBackup(stream, input.name, async (entry) => {
     const [part = ""] = entry.path.toString().split("/");
     if (part === ENGINE)
       await restoreBackup(entry.content as AsyncIterable<Uint8Array>, join(directory, "engine"));
     else if (PARTS.includes(part)) await unpacker.write(entry);
-    else throw damaged(file);
+    else throw damaged(input.name);
   });
   await unpacker.finish();
 }

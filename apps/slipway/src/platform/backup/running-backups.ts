@@ -41,6 +41,12 @@ export class RunningBackups {
 
   /** Creates a backup. `signal` aborts when the client no longer wants it. */
   async make(actor: string, signal: AbortSignal): Promise<SentBackup> {
+    const backup = await this.open(actor, signal);
+    return { bytes: backup.bytes, contents: this.#send(backup, signal) };
+  }
+
+  /** Creates a backup whose contents throw if they cannot be read. No other backup can start until it is disposed. */
+  async open(actor: string, signal: AbortSignal): Promise<Backup> {
     if (this.#isMaking) throw new RefusedError("conflict", "Another backup is in progress.");
     this.#isMaking = true;
     await using stack = new AsyncDisposableStack();
@@ -54,7 +60,9 @@ export class RunningBackups {
     const deed = { at: clock.now(), actor, action: "backup", target: "all data" };
     await database.change((change) => recordDeed(change, deed));
     if (signal.aborted) throw givenUp();
-    return { bytes: backup.bytes, contents: this.#send(backup, stack.move(), signal) };
+    stack.defer(async () => void (await backup.contents.return()));
+    const held = stack.move();
+    return { ...backup, [Symbol.asyncDispose]: () => held.disposeAsync() };
   }
 
   /**
@@ -99,15 +107,13 @@ export class RunningBackups {
     await writeFile(join(scratch, ENGINE), packed.contents);
   }
 
-  #send({ contents }: Backup, held: AsyncDisposableStack, signal: AbortSignal): ReadableStream<Uint8Array> {
+  #send(backup: Backup, signal: AbortSignal): ReadableStream<Uint8Array> {
+    const { contents } = backup;
     const warn = (error: unknown): void => this.#onWarning(`A backup failed: ${reasonOf(error)}`);
     let ended: Promise<void> | undefined;
     const end = (): Promise<void> => {
       clearTimeout(idle);
-      return (ended ??= contents
-        .return()
-        .then(() => held.disposeAsync())
-        .catch(warn));
+      return (ended ??= Promise.resolve(backup[Symbol.asyncDispose]()).catch(warn));
     };
     const idle = setTimeout(() => void end(), READER_MS_MAX).unref();
     signal.addEventListener("abort", () => void end());

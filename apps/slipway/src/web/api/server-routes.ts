@@ -12,7 +12,7 @@ export function serverRoutes(product: Product): readonly Route[] {
       method: "GET",
       path: "/v1/machine",
       summary:
-        "Returns the server's public address, the instances in each region and the remaining capacity.",
+        "Returns the server's public address, the instances in each region, the remaining capacity and the state of scheduled backups.",
       role: "read",
       scope: "list",
       handle: ({ scope }) => product.machine(scope),

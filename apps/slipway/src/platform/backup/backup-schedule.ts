@@ -1,0 +1,137 @@
+/**
+ * Creates backups on a schedule, and deletes old ones.
+ *
+ * Crash argument: the bucket is the only record of the schedule. A backup is due one interval after the newest backup in the
+ * bucket, so a restart neither postpones nor repeats a backup. Old backups are deleted only if the same listing shows enough
+ * newer ones.
+ */
+
+import { join } from "node:path";
+
+import type { BackupStatus } from "../../model/backup-status.ts";
+import { reasonOf } from "../../model/error-reason.ts";
+import type { Clock } from "../../model/interfaces/clock.ts";
+import { bucketNames } from "../../storage/bucket-names.ts";
+import type { BackupConfig, Environment } from "../config.ts";
+import { BackupBucket, type StoredBackup } from "./backup-bucket.ts";
+import type { Backup } from "./make-backup.ts";
+import { readBackupStatus, SCHEDULE_DIRECTORY, writeBackupStatus } from "./status-file.ts";
+
+const FIRST_RETRY_MS = 10_000;
+const RETRY_MS_MAX = 30 * 60_000;
+/** The longest wait between two listings. A listing detects backups that another program has deleted. */
+const WAIT_MS_MAX = 60 * 60_000;
+
+export interface ScheduleOptions extends BackupConfig {
+  readonly dataDirectory: string;
+  readonly environment: Environment;
+  readonly clock: Clock;
+  readonly onWarning: (message: string) => void;
+}
+
+type CreateBackup = (signal: AbortSignal) => Promise<Backup>;
+
+export class BackupSchedule {
+  readonly #options: ScheduleOptions;
+  readonly #closing = new AbortController();
+  readonly #bucket: BackupBucket;
+  #status: BackupStatus;
+  #running: Promise<void> | undefined;
+
+  /** Sends no request. Throws `UsageError` if the bucket settings are incomplete. */
+  constructor(options: ScheduleOptions) {
+    const { to, everyMs, dataDirectory, environment } = options;
+    this.#options = options;
+    this.#bucket = new BackupBucket(to, environment, this.#closing.signal);
+    const saved = readBackupStatus(dataDirectory);
+    const { last, failure, startedAt }: Partial<BackupStatus> = saved?.to === to.address ? saved : {};
+    const message = "Slipway stopped before the backup finished.";
+    this.#status = {
+      to: to.address,
+      everyMs,
+      last,
+      failure: startedAt === undefined ? failure : { time: startedAt, message },
+    };
+  }
+
+  get status(): BackupStatus {
+    return this.#status;
+  }
+
+  start(create: CreateBackup): void {
+    this.#running = this.#run(create);
+  }
+
+  /** Aborts the backup that is in progress. */
+  async close(): Promise<void> {
+    this.#closing.abort();
+    await this.#running;
+  }
+
+  async #run(create: CreateBackup): Promise<void> {
+    const { clock, everyMs, onWarning } = this.#options;
+    const { signal } = this.#closing;
+    for (let failures = 0; !signal.aborted;) {
+      let waitMs: number;
+      try {
+        waitMs = (await this.#attempt(create)) - clock.now();
+        failures = 0;
+        await this.#report({ failure: undefined });
+      } catch (error) {
+        if (signal.aborted) return;
+        waitMs = Math.min(FIRST_RETRY_MS * 2 ** failures++, RETRY_MS_MAX, everyMs);
+        const message = reasonOf(error);
+        onWarning(`A scheduled backup failed and will be retried: ${message}`);
+        await this.#report({ failure: { time: clock.now(), message }, startedAt: undefined });
+      }
+      await clock.sleep(Math.max(0, Math.min(waitMs, WAIT_MS_MAX)), signal).catch(() => undefined);
+    }
+  }
+
+  /** Creates a backup if one is due, and deletes old backups. Returns the time at which the next backup is due. */
+  async #attempt(create: CreateBackup): Promise<number> {
+    const { clock, dataDirectory, everyMs, keep } = this.#options;
+    // A restored or copied data directory gets a new ID, so it never deletes the backups of the original.
+    const { own: installation } = await bucketNames(join(dataDirectory, SCHEDULE_DIRECTORY));
+    let backups = await this.#list(installation);
+    let time = backups.at(-1)?.time ?? -Infinity;
+    if (time + everyMs <= clock.now()) {
+      time = clock.now();
+      await this.#report({ startedAt: time });
+      await using backup = await create(this.#closing.signal);
+      await this.#bucket.write(installation, time, backup);
+      await this.#report({ startedAt: undefined });
+      backups = await this.#list(installation);
+    }
+    // Backups that omit files never replace the last backup that has all files.
+    const lastFull = backups.findLast(({ omitsFiles }) => !omitsFiles);
+    for (const { name, url } of backups.slice(0, -keep).filter((backup) => backup !== lastFull)) {
+      await this.#bucket.remove(name).catch((cause: unknown) => {
+        throw new Error(`The old backup ${url} could not be deleted: ${reasonOf(cause)}`, { cause });
+      });
+    }
+    return time + everyMs;
+  }
+
+  /**
+   * Lists this installation's backups, oldest first. Ignores backups that are dated in the future because of a wrong clock.
+   * They would otherwise suspend the schedule and displace newer backups.
+   */
+  async #list(installation: string): Promise<readonly StoredBackup[]> {
+    const all = await this.#bucket.list();
+    const now = this.#options.clock.now();
+    const own = all.filter((backup) => backup.installation === installation && backup.time <= now);
+    const last = own.at(-1);
+    await this.#report({ last: last && { url: last.url, time: last.time, omitsFiles: last.omitsFiles } });
+    return own;
+  }
+
+  /** Updates the status. Never rejects, because a full disk must not stop the schedule. */
+  async #report(change: Partial<BackupStatus>): Promise<void> {
+    const { dataDirectory, onWarning } = this.#options;
+    this.#status = { ...this.#status, ...change };
+    await writeBackupStatus(dataDirectory, this.#status).catch((error: unknown) =>
+      onWarning(`Could not save the status of scheduled backups: ${reasonOf(error)}`),
+    );
+  }
+}

@@ -1,0 +1,34 @@
+/**
+ * Stores the state of scheduled backups in the data directory, so that it can be reported while the bucket or Slipway is
+ * down. The schedule itself never depends on this file.
+ */
+
+import { mkdirSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+
+import type { BackupStatus } from "../../model/backup-status.ts";
+import { replaceFile } from "../../runtimes/local/version-folder.ts";
+
+/** The directory with the status and the installation's ID. Backups do not include it. */
+export const SCHEDULE_DIRECTORY = "backup-schedule";
+
+function pathIn(dataDirectory: string): string {
+  return join(dataDirectory, SCHEDULE_DIRECTORY, "status.json");
+}
+
+export function readBackupStatus(dataDirectory: string): BackupStatus | undefined {
+  try {
+    return JSON.parse(readFileSync(pathIn(dataDirectory), "utf8")) as BackupStatus;
+  } catch {
+    return undefined; // The next attempt rebuilds a missing or unreadable file.
+  }
+}
+
+export async function writeBackupStatus(dataDirectory: string, status: BackupStatus): Promise<void> {
+  mkdirSync(join(dataDirectory, SCHEDULE_DIRECTORY), { recursive: true });
+  await replaceFile(pathIn(dataDirectory), JSON.stringify(status));
+}
+
+export function removeBackupStatus(dataDirectory: string): void {
+  rmSync(pathIn(dataDirectory), { force: true });
+}

@@ -1,0 +1,29 @@
+import { shownLine } from "@holdfast/ui/text";
+
+import type { BackupStatus } from "../model/backup-status.ts";
+import { formatWhen } from "./elapsed.ts";
+
+/** Describes the scheduled backups for `status` and `doctor`. `isFine` is false if an operator must act. */
+export function reportBackups(
+  { to, everyMs, last, failure, startedAt }: BackupStatus,
+  now: number,
+): { readonly isFine: boolean; readonly lines: readonly string[] } {
+  const problems = [
+    // The second interval allows for the time that a backup takes.
+    last !== undefined && now - last.time > 2 * everyMs && "The next backup is overdue.",
+    last?.omitsFiles === true &&
+      "The last backup omits files that Slipway cannot read. To list them, use backup --check.",
+    failure !== undefined &&
+      `The last attempt failed (${formatWhen(failure.time, now)}): ${shownLine(failure.message)}`,
+  ].filter((problem) => problem !== false);
+  const lines = [
+    last === undefined
+      ? `This installation has no known backup in ${to}.`
+      : `The last backup is ${last.url} (${formatWhen(last.time, now)}).`,
+    ...problems,
+    ...(startedAt === undefined
+      ? []
+      : [`A backup started ${formatWhen(startedAt, now)} and has not finished.`]),
+  ];
+  return { isFine: problems.length === 0, lines };
+}
