@@ -7,11 +7,12 @@ import { useState } from "preact/hooks";
 import { ALL_INSTANCES, BUILD_LOG } from "../../../model/log-sources.ts";
 import type { DeploymentDetail, DeploymentView } from "../../../operations/views.ts";
 import { behindText, releaseBlocker, waitForImage } from "../../../text/waiting.ts";
+import { CanaryRollout } from "../canary/canary-rollout.tsx";
 import { DeletionOf } from "../deletion/deletion-notice.tsx";
 import { RolledBack } from "../environments/rolled-back.tsx";
 import { Page } from "../frame/page.tsx";
 import { ForRole } from "../frame/role.tsx";
-import { useDeployment } from "../frame/session.ts";
+import { useDeployment, useEnvironment } from "../frame/session.ts";
 import { logSelectionOf, selectLog } from "../logs/log-query.ts";
 import { LogView } from "../logs/log-view.tsx";
 import { DeploymentName } from "../parts/deployment-name.tsx";
@@ -78,12 +79,20 @@ export function DeploymentPage({ id, query }: DeploymentPageProps): JSX.Element 
       <div class="origin-facts">
         <Facts facts={[["Source", <SourceText source={source} />], ...factsOf(deployment)]} />
       </div>
+      <Canary deployment={deployment} />
       <Steps deployment={deployment} />
       {status !== "awaiting_upload" && <Logs deployment={deployment} query={query} />}
       <Instances deployment={deployment} />
       <AgainstLive deployment={deployment} />
     </Page>
   );
+}
+
+function Canary({ deployment }: { readonly deployment: DeploymentView }): JSX.Element | null {
+  const { project, canary } = deployment;
+  const environment = useEnvironment(project, deployment.environment);
+  if (environment === undefined) return null;
+  return <CanaryRollout project={project} environment={environment} canary={canary} />;
 }
 
 function Logs({
@@ -201,6 +210,8 @@ function Waiting({ deployment }: { readonly deployment: DeploymentDetail }): JSX
   if (forImage !== undefined) return <>It is {forImage}. The live version is not affected.</>;
   if (trouble !== undefined) return null;
   if (!isUnderWay(deployment) && status !== "deploying") return null;
+  if (deployment.canary?.steps.some((step) => step.status === "running") === true)
+    return <>It receives a share of the traffic as a canary.</>;
   const blocker = releaseBlocker(deployment);
   if (blocker !== undefined)
     return (

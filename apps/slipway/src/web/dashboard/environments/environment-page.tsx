@@ -6,6 +6,7 @@ import { useEffect, useState } from "preact/hooks";
 import { ALL_INSTANCES } from "../../../model/log-sources.ts";
 import { PRODUCTION } from "../../../model/production.ts";
 import type { EnvironmentView, ProjectView } from "../../../operations/views.ts";
+import { EnvironmentCanary } from "../canary/canary-rollout.tsx";
 import { DeleteProject } from "../deletion/delete-project.tsx";
 import { DeletionNotice } from "../deletion/deletion-notice.tsx";
 import { Page } from "../frame/page.tsx";
@@ -171,6 +172,7 @@ function Overview({
   const { name, latest } = environment;
   return (
     <>
+      <EnvironmentCanary project={project} environment={environment} />
       <LiveVersion environment={environment} />
       <TrafficCharts project={project} environment={name} query={query} />
       {latest !== undefined && (

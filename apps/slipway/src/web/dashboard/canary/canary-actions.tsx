@@ -1,0 +1,148 @@
+/** The buttons that control a canary rollout, and their confirmation dialog. */
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+
+import type { CanaryAction, CanaryView } from "../../../operations/canary-view.ts";
+import type { Guard } from "../../../operations/revision.ts";
+import type { EnvironmentView } from "../../../operations/views.ts";
+import type { SlipwayClient } from "../../api/client.ts";
+import { GuardedQuestion } from "../environments/guard.tsx";
+import { OvertakenError, type Finding } from "../frame/deeds.ts";
+import { useHasRole } from "../frame/role.tsx";
+import { useEnvironmentDeed, type Perform } from "../frame/session.ts";
+import { isBusy } from "../parts/doing.tsx";
+
+type Offer = {
+  readonly name: string;
+  /** The label shown while the action is in progress. */
+  readonly words: string;
+  readonly description: string;
+  /** The states that the action leads to. */
+  readonly results: readonly CanaryView["state"][];
+};
+
+const OFFERS: Readonly<Record<CanaryAction, Offer>> = {
+  promote: {
+    name: "Promote",
+    words: "Promoting",
+    description: "Skips the remaining steps, and routes all traffic in all regions to the canary.",
+    results: ["promoted", "passed"],
+  },
+  pause: {
+    name: "Pause",
+    words: "Pausing",
+    description: "Keeps the rollout at its current step. An unhealthy canary is still rolled back.",
+    results: ["paused"],
+  },
+  resume: {
+    name: "Resume",
+    words: "Resuming",
+    description: "Lets the rollout advance again.",
+    // An overdue step completes as soon as the rollout resumes.
+    results: ["running", "waiting", "passed"],
+  },
+  abort: {
+    name: "Abort",
+    words: "Aborting",
+    description: "Routes all traffic back to the live version, and cancels the canary's deployment.",
+    results: ["aborted"],
+  },
+};
+
+/** An action on the rollout that the user saw. */
+type Decision = {
+  readonly action: CanaryAction;
+  readonly deployment: string;
+  /** Such as "the canary #4". */
+  readonly name: string;
+  /** The environment's revision when the user selected the action. */
+  readonly seen: string;
+};
+
+type CanaryControls = {
+  /** Undefined unless the user can control the rollout. */
+  readonly buttons: JSX.Element | undefined;
+  /** Render this even after the rollout has ended, so that an open dialog can explain why it cannot be confirmed. */
+  readonly dialog: JSX.Element | undefined;
+};
+
+/** Controls the rollout of `deployment`. The buttons come from the same response as the revision that guards them. */
+export function useCanaryControls(
+  project: string,
+  environment: EnvironmentView,
+  deployment: string | undefined,
+): CanaryControls {
+  const { canary, inFlight, revision } = environment;
+  const { deed, perform } = useEnvironmentDeed(project, environment.name);
+  const [asked, setAsked] = useState<Decision>();
+  const canControl = useHasRole("deploy") && canary !== undefined && canary.deployment === deployment;
+  const button = (action: CanaryAction, id: string): JSX.Element => {
+    const number = inFlight?.find((each) => each.id === id)?.number;
+    const decision = {
+      action,
+      deployment: id,
+      name: `the canary ${number === undefined ? id : `#${number}`}`,
+      seen: revision,
+    };
+    const isFinal = action === "promote" || action === "abort";
+    return (
+      <button
+        // Pause and Resume share a key, so that the button keeps the keyboard focus.
+        key={isFinal ? action : "toggle"}
+        title={OFFERS[action].description}
+        disabled={isBusy(deed)}
+        onClick={() => (isFinal ? setAsked(decision) : send(perform, decision, { ifRevision: revision }))}
+      >
+        {OFFERS[action].name}
+        {isFinal && "…"}
+      </button>
+    );
+  };
+  const isRunning = canary?.deployment === asked?.deployment;
+  return {
+    buttons: canControl ? (
+      <div class="actions canary-actions">
+        {canary.actions.map((action) => button(action, canary.deployment))}
+      </div>
+    ) : undefined,
+    dialog: asked && (
+      <GuardedQuestion
+        environment={environment}
+        seen={asked.seen}
+        impact={{}}
+        title={`${OFFERS[asked.action].name} ${asked.name}?`}
+        yes={OFFERS[asked.action].name}
+        isPossible={isRunning}
+        takesReason
+        onYes={(guard, reason) => send(perform, asked, { ...guard, ...(reason !== undefined && { reason }) })}
+        onEnd={() => setAsked(undefined)}
+      >
+        {!isRunning && (
+          <p class="notice stop" role="alert">
+            The rollout is no longer running.
+          </p>
+        )}
+        <p>{OFFERS[asked.action].description}</p>
+      </GuardedQuestion>
+    ),
+  };
+}
+
+function send(
+  perform: Perform,
+  { action, deployment, name }: Decision,
+  body: Guard & { readonly reason?: string },
+): void {
+  const { words, results } = OFFERS[action];
+  const work = async (api: SlipwayClient): Promise<void> => {
+    const { canary } = await api.canary(deployment, action, body);
+    if (!results.includes(canary.state)) throw new OvertakenError();
+  };
+  const check = async (api: SlipwayClient): Promise<Finding | boolean> => {
+    const { canary, isLive, status } = await api.deployment(deployment);
+    if (canary === undefined || !results.includes(canary.state)) return false;
+    if (action !== "promote" || isLive) return true;
+    return status === "verifying" ? "in progress" : "unverified";
+  };
+  perform(`${words} ${name}`, work, { reportsSuccess: true, check });
+}

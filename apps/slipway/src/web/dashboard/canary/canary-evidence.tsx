@@ -1,0 +1,53 @@
+/** Shows the measurements of the live version and the canary side by side. */
+import { Badge, Name, shownCount, type State } from "@holdfast/ui";
+import type { JSX } from "preact";
+
+import type { Verdict, VersionEvidence } from "../../../model/canary-verdict.ts";
+import type { RegionEvidence } from "../../../model/canary.ts";
+
+const VERDICTS: Readonly<Record<Verdict, State>> = {
+  healthy: { word: "Healthy", mark: "done" },
+  unhealthy: { word: "Unhealthy", mark: "fail" },
+  "not-enough-data": { word: "Not enough data", mark: "wait" },
+};
+
+const milliseconds = (ms: number | undefined): string => (ms === undefined ? "–" : `${ms} ms`);
+
+const ROWS: readonly (readonly [name: string, value: (version: VersionEvidence) => string])[] = [
+  ["Requests", ({ requests }) => shownCount(requests)],
+  ["Server errors", (version) => `${shownCount(version.serverErrors)} (${version.serverErrorPercent}%)`],
+  ["Client errors", (version) => `${shownCount(version.clientErrors)} (${version.clientErrorPercent}%)`],
+  ["Latency p50", ({ latency }) => milliseconds(latency?.p50)],
+  ["Latency p90", ({ latency }) => milliseconds(latency?.p90)],
+  ["Latency p99", ({ latency }) => milliseconds(latency?.p99)],
+];
+
+export function CanaryEvidence({ evidence }: { readonly evidence: RegionEvidence }): JSX.Element {
+  const { region, verdict, reason, live, canary } = evidence;
+  return (
+    <div class="canary-evidence">
+      <table>
+        <caption>
+          <Name>{region}</Name> <Badge {...VERDICTS[verdict]} />
+        </caption>
+        <thead>
+          <tr>
+            <th scope="col">Metric</th>
+            <th scope="col">Live</th>
+            <th scope="col">Canary</th>
+          </tr>
+        </thead>
+        <tbody>
+          {ROWS.map(([name, value]) => (
+            <tr key={name}>
+              <th scope="row">{name}</th>
+              <td>{value(live)}</td>
+              <td>{value(canary)}</td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      <p class="soft">{reason}</p>
+    </div>
+  );
+}

@@ -1,0 +1,128 @@
+/** Shows a canary rollout: its state, its share of traffic, and its steps with their evidence. */
+import { Badge, Facts, linkTo, Name, Section, shownDuration, type Fact, type State } from "@holdfast/ui";
+import type { JSX } from "preact";
+
+import type { CanaryStepView, CanaryView } from "../../../operations/canary-view.ts";
+import type { EnvironmentView } from "../../../operations/views.ts";
+import { useCanaryControls } from "./canary-actions.tsx";
+import { CanaryEvidence } from "./canary-evidence.tsx";
+
+const STATES: Readonly<Record<CanaryView["state"], State>> = {
+  pending: { word: "Pending", mark: "wait" },
+  running: { word: "Running", mark: "run" },
+  paused: { word: "Paused", mark: "pause" },
+  waiting: { word: "Waiting for data", mark: "warn" },
+  passed: { word: "Passed", mark: "done" },
+  promoted: { word: "Promoted", mark: "done" },
+  "rolled-back": { word: "Rolled back", mark: "fail" },
+  aborted: { word: "Aborted", mark: "cancelled" },
+  interrupted: { word: "Interrupted", mark: "cancelled" },
+  skipped: { word: "Skipped", mark: "note" },
+};
+const NOT_RUN: State = { word: "Not run", mark: "stopped" };
+const SECOND_MS = 1_000;
+
+type PlaceProps = { readonly project: string; readonly environment: EnvironmentView };
+
+/** Shows the running rollout of an environment, or the rollout of its newest deployment if that was rolled back. */
+export function EnvironmentCanary({ project, environment }: PlaceProps): JSX.Element {
+  const latest = environment.latest?.canary;
+  const canary = environment.canary ?? (latest?.state === "rolled-back" ? latest : undefined);
+  return <CanaryRollout project={project} environment={environment} canary={canary} hasLink />;
+}
+
+type RolloutProps = PlaceProps & {
+  readonly canary: CanaryView | undefined;
+  /** If true, links to the canary's deployment. */
+  readonly hasLink?: boolean;
+};
+
+export function CanaryRollout({ project, environment, canary, hasLink = false }: RolloutProps): JSX.Element {
+  const { buttons, dialog } = useCanaryControls(project, environment, canary?.deployment);
+  return (
+    <>
+      {canary !== undefined && (
+        <Section title="Canary rollout" note={<Badge {...STATES[canary.state]} />} actions={buttons}>
+          <div class="canary">
+            <p>
+              <Name>{canary.summary}</Name>
+            </p>
+            {canary.steps.length > 0 && <Facts facts={factsOf(canary, hasLink)} />}
+            <ol class="lines" aria-label="Canary steps">
+              {canary.steps.map((step, index) => (
+                <Step key={`${canary.deployment} ${index}`} step={step} rollout={canary.state} />
+              ))}
+            </ol>
+          </div>
+        </Section>
+      )}
+      {dialog}
+    </>
+  );
+}
+
+function factsOf({ deployment, baseline, percent, steps }: CanaryView, hasLink: boolean): readonly Fact[] {
+  const link = (id: string): JSX.Element => (
+    <a href={linkTo(["deployments", id])}>
+      <Name>{id}</Name>
+    </a>
+  );
+  const versions: readonly Fact[] = [
+    ["Canary", hasLink ? link(deployment) : undefined],
+    ["Compared with", baseline && link(baseline)],
+  ];
+  if (!steps.some(({ status }) => status === "running")) return versions;
+  const shares = new Map(Object.entries(percent));
+  const regions = [...new Set(steps.map(({ region }) => region))];
+  const leftMs = steps.reduce((sum, step) => sum + leftMsOf(step), 0);
+  return [
+    ...versions,
+    ...regions.map((region): Fact => [`Canary traffic in ${region}`, `${shares.get(region) ?? 0}%`]),
+    ["Time left", leftMs === 0 ? undefined : `At least ${shownDuration(leftMs)}`],
+  ];
+}
+
+/** The time is not counted down in the browser, because a step advances only while the canary receives requests. */
+function leftMsOf({ durationMs, measuredMs }: CanaryStepView): number {
+  return Math.ceil(Math.max(0, durationMs - measuredMs) / SECOND_MS) * SECOND_MS;
+}
+
+type StepProps = { readonly step: CanaryStepView; readonly rollout: CanaryView["state"] };
+
+function Step({ step, rollout }: StepProps): JSX.Element {
+  const { region, percent, durationMs, status, evidence } = step;
+  const isCurrent = status === "running" || status === "ended";
+  const canRun = ["pending", "running", "paused", "waiting"].includes(rollout);
+  const state = isCurrent
+    ? STATES[rollout]
+    : status === "passed"
+      ? STATES.passed
+      : canRun
+        ? STATES.pending
+        : NOT_RUN;
+  const leftMs = status === "running" ? leftMsOf(step) : 0;
+  return (
+    <li>
+      <span>
+        <b>
+          {percent}% in <Name>{region}</Name>
+        </b>{" "}
+        <small>
+          for {shownDuration(durationMs)}
+          {leftMs > 0 && `, ${shownDuration(leftMs)} left`}
+        </small>
+      </span>
+      <Badge {...state} />
+      {evidence.length > 0 && (
+        <details open={isCurrent}>
+          <summary>Evidence</summary>
+          <div>
+            {evidence.map((each) => (
+              <CanaryEvidence key={each.region} evidence={each} />
+            ))}
+          </div>
+        </details>
+      )}
+    </li>
+  );
+}
