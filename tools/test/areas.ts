@@ -161,6 +161,7 @@ export const AREAS: readonly Area[] = [
       `${SLIPWAY}runtimes/kubernetes/`,
       "apps/slipway/demos/kubernetes/",
       "apps/slipway/test-servers/kubernetes",
+      "deploy/helm/holdfast/",
     ],
     dependsOn: [`${SLIPWAY}workflows/`, `${SLIPWAY}images/`],
   },

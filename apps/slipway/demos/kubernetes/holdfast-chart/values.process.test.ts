@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+
+import { IS_UPDATING } from "@holdfast/testkit";
+
+import { toolMissing } from "../../../test-servers/kubernetes-tools.ts";
+import { CHART, render } from "./chart.ts";
+import { valuesSchema } from "./values-schema.ts";
+
+const skip = toolMissing("helm");
+
+test("the schema of the chart lists the server's current settings", () => {
+  const file = join(CHART, "values.schema.json");
+  const text = JSON.stringify(valuesSchema(), null, 2);
+  if (IS_UPDATING) writeFileSync(file, text);
+  const advice = `${file} is out of date. Run this test with UPDATE=1, and then run oxfmt.`;
+  assert.deepEqual(JSON.parse(readFileSync(file, "utf8")), JSON.parse(text), advice);
+});
+
+test("the chart rejects typos, inline secrets and incomplete values", { skip }, async () => {
+  for (const [values, message] of [
+    [{ image: "" }, /Set `image`/],
+    [{ replicas: 3 }, /'replicas' not allowed/],
+    [{ cluster: { enable: true } }, /'enable' not allowed/],
+    [{ cluster: { enabled: true, replicas: 1 } }, /cluster\/replicas/],
+    [{ settings: { "retention.jornal": "7d" } }, /'retention.jornal' not allowed/],
+    [{ settings: { "log.url": "postgres://user:password@db/log" } }, /'log.url' not allowed/],
+    [{ backup: { to: "/data/backups" } }, /backup\/to/],
+    [{ backup: { to: "s3://backups/shop" } }, /requires credentials/],
+  ])
+    await assert.rejects(render(values), message);
+});
+
+test("the probes use HTTPS if the ingress does", { skip }, async () => {
+  const { StatefulSet } = await render({ settings: { "ingress.tls.certFile": "/etc/holdfast/tls/tls.crt" } });
+  const [{ startupProbe, readinessProbe, livenessProbe }] = StatefulSet.spec.template.spec.containers;
+  for (const { httpGet } of [startupProbe, readinessProbe, livenessProbe])
+    assert.equal(httpGet.scheme, "HTTPS");
+});
