@@ -9,6 +9,7 @@ import { addBackup } from "./commands/backup.ts";
 import { addDemo } from "./commands/demo.ts";
 import { addDeploy } from "./commands/deploy.ts";
 import { addDoctor } from "./commands/doctor.ts";
+import { addEdge } from "./commands/edge.ts";
 import { addLook } from "./commands/look.ts";
 import { addMoveRows } from "./commands/move-rows.ts";
 import { addProjectCommands } from "./commands/project.ts";
@@ -90,6 +91,7 @@ export function createProgram(
     .exitOverride();
   addSharedOptions(program);
   addStart(program, run);
+  addEdge(program, run);
   program.commandsGroup("Deploy:");
   addDeploy(program, run);
   addSwitches(program, run);

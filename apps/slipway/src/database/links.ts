@@ -1,3 +1,4 @@
+import { serviceNameOf } from "../model/service-discovery.ts";
 import type { Reader } from "./database.ts";
 
 /** Returns the variables that give an application the URLs of other projects, such as SHOP_API_URL for the project shop-api. */
@@ -5,16 +6,35 @@ export async function linksFor(
   reader: Reader,
   environmentId: string,
 ): Promise<readonly (readonly [name: string, url: string])[]> {
-  const rows = await reader
+  return (await linkedEnvironments(reader, environmentId)).map(({ name, port }) => [
+    linkName(name),
+    urlOf(port),
+  ]);
+}
+
+/** Returns the Service name for the URL of each link. See `Discovery.links`. */
+export async function linkedServices(
+  reader: Reader,
+  environmentId: string,
+): Promise<Readonly<Record<string, string>>> {
+  const rows = await linkedEnvironments(reader, environmentId);
+  return Object.fromEntries(rows.map(({ port, label }) => [urlOf(port), serviceNameOf(label)]));
+}
+
+function urlOf(port: number | null): string {
+  return `http://127.0.0.1:${port}`;
+}
+
+function linkedEnvironments(reader: Reader, environmentId: string) {
+  return reader
     .selectFrom("environment")
     .innerJoin("project", "project.id", "environment.projectId")
-    .select(["project.name", "environment.port"])
+    .select(["project.name", "environment.port", "environment.label"])
     .where("environment.id", "!=", environmentId)
     .where("environment.port", "is not", null)
     .where("project.deletionId", "is", null)
     .orderBy("project.name")
     .execute();
-  return rows.map(({ name, port }) => [linkName(name), `http://127.0.0.1:${port}`]);
 }
 
 export function linkName(project: string): string {

@@ -5,6 +5,7 @@ import type { PortGuess } from "./image-ports.ts";
 import type { Built, ImageConfig } from "./interfaces/builder.ts";
 import type { InstanceSpec, Region } from "./interfaces/region.ts";
 import { resolvePatch } from "./patch/resolve-patch.ts";
+import type { Discovery } from "./service-discovery.ts";
 import { labelsOf, type Worker } from "./workers.ts";
 
 /** The result of building a source. Contains everything needed to run it, now or at any later time. */
@@ -31,6 +32,8 @@ export interface Plan {
   readonly patchWarnings?: readonly string[];
   /** The names of the regions that the deployment runs in. */
   readonly regions: readonly string[];
+  /** Set if one of the regions had edge replicas when the deployment was planned. */
+  readonly discovery?: Discovery;
 }
 
 /**
@@ -82,12 +85,19 @@ export function needsImage(region: string): TerminalError {
 
 /** Returns the part of an instance spec that only clusters need. */
 export function clusterTermsOf(
-  { image, imageConfig, patchWarnings, settings: { kubernetes: patch } }: Plan,
+  { image, imageConfig, patchWarnings, discovery, settings: { kubernetes: patch } }: Plan,
   { project, environment }: { readonly project: string; readonly environment: string },
 ): Pick<InstanceSpec, "cluster"> {
   if (image === undefined) return {};
   const patched = patch && { patch, ...(patchWarnings === undefined && { hasLegacyPatch: true }) };
-  return { cluster: { ...imageConfig, place: `${project}/${environment}`, ...patched } };
+  return {
+    cluster: {
+      ...imageConfig,
+      place: `${project}/${environment}`,
+      ...patched,
+      ...(discovery && { discovery }),
+    },
+  };
 }
 
 /** Returns the settings and limits that apply to every program of the plan. */

@@ -1,5 +1,5 @@
 import type { Server } from "node:http";
-import type { AddressInfo } from "node:net";
+import { Server as NetServer, type AddressInfo } from "node:net";
 
 /** The number of consecutive ports to try before falling back to any free port. */
 const NEXT_PORTS_MAX = 20;
@@ -36,4 +36,9 @@ export function listen(server: Server, port: number, host: string): Promise<numb
     server.once("listening", onListening);
     server.listen(port, host, BACKLOG);
   });
+}
+
+/** Stops accepting connections. Unlike an HTTP server's `close`, this leaves idle connections open. */
+export function stopListening(server: Server): void {
+  if (server.listening) NetServer.prototype.close.call(server);
 }

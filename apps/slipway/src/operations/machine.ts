@@ -3,6 +3,7 @@ import { statfs } from "node:fs/promises";
 import type { BackupStatus } from "../model/backup-status.ts";
 import { isDeploymentOf } from "../model/deployment-id.ts";
 import { RUNNING } from "../model/deployment-status.ts";
+import type { RegionEdgeStatus } from "../model/interfaces/edge.ts";
 import type { Scope } from "../model/scope.ts";
 import type { Core } from "./core.ts";
 
@@ -16,6 +17,8 @@ export interface MachineView {
     readonly name: string;
     readonly instances: number;
     readonly healthy: number;
+    /** Set if the region has edge replicas. */
+    readonly edge?: RegionEdgeStatus;
   }>;
   /** The total instances of all running or starting deployments, and the maximum allowed. */
   readonly instances: { readonly wanted: number; readonly max: number };
@@ -54,7 +57,8 @@ export async function viewMachine(
     regions: regions.map((region) => {
       const instances = region.list().filter(({ deployment }) => isCounted(deployment));
       const healthy = instances.filter(({ status }) => status === "healthy").length;
-      return { name: region.name, instances: instances.length, healthy };
+      const edge = region.edge?.status();
+      return { name: region.name, instances: instances.length, healthy, ...(edge && { edge }) };
     }),
     instances: { wanted, max: instancesMax },
     disk: { free: bavail * bsize, size: blocks * bsize },

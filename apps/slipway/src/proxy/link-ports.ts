@@ -1,9 +1,8 @@
 import type { Server } from "node:http";
 
-import { listen } from "../network/listen.ts";
+import { listen, stopListening } from "../network/listen.ts";
 import type { Snapshot } from "./snapshot.ts";
 
-const LOOPBACK = "127.0.0.1";
 /** The delay between attempts to listen, in milliseconds. The edge proxy being replaced may still hold the port. */
 const RETRY_MS = 200;
 /** After this many attempts, assume that another program holds the port. */
@@ -11,6 +10,8 @@ const TRIES_MAX = 50;
 
 export interface LinkPortsOptions {
   readonly createServer: () => Server;
+  /** The address to listen on. */
+  readonly host: string;
   readonly onProblem: (message: string) => void;
 }
 
@@ -52,7 +53,7 @@ export class LinkPorts {
     const server = this.#options.createServer();
     this.#servers.set(port, server);
     for (let tries = 0; this.#servers.get(port) === server; tries++) {
-      if ((await listen(server, port, LOOPBACK)) !== undefined) {
+      if ((await listen(server, port, this.#options.host)) !== undefined) {
         // The port might have been removed from the routes while `listen` was pending.
         if (this.#servers.get(port) !== server) server.close();
         return;
@@ -67,9 +68,9 @@ export class LinkPorts {
     }
   }
 
-  /** Stops listening. In-flight requests continue. */
+  /** Stops listening. Open connections stay open, because closing an idle one could race with a request. */
   close(): void {
-    for (const server of this.#servers.values()) if (server.listening) server.close();
+    for (const server of this.#servers.values()) stopListening(server);
     this.#servers.clear();
   }
 }

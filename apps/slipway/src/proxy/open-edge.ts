@@ -6,7 +6,7 @@ import { CertificateRenewer } from "./certificates/certificate-renewer.ts";
 import { EdgeProcess } from "./edge-process.ts";
 import { EdgeServer } from "./edge-server.ts";
 import type { FrontSettings } from "./front.ts";
-import type { RegionView } from "./snapshot.ts";
+import { RegionalEdgeServer, type EdgeRegion } from "./regional-edge-server.ts";
 
 /** Command-line settings that determine how clients reach the applications. */
 export type EdgeConfig = Pick<FrontSettings, "host" | "tlsPort" | "trustedProxies"> & {
@@ -21,7 +21,7 @@ export interface EdgeParts {
   readonly dataDirectory: string;
   /** How long the edge proxy keeps running without Slipway, in milliseconds. */
   readonly lingerMs: number;
-  readonly regions: readonly RegionView[];
+  readonly regions: readonly EdgeRegion[];
   readonly onWarning: (message: string) => void;
 }
 
@@ -41,7 +41,8 @@ export function openEdge({
   onWarning,
 }: EdgeParts): OpenEdge {
   const { authority, certificateFolder, ...settings } = config;
-  const edge = new EdgeServer(regions, new EdgeProcess({ dataDirectory, lingerMs, onWarning }), settings);
+  const Server = regions.some((region) => region.edge !== undefined) ? RegionalEdgeServer : EdgeServer;
+  const edge = new Server(regions, new EdgeProcess({ dataDirectory, lingerMs, onWarning }), settings);
   if (settings.tlsPort === undefined) return { edge, certificates: undefined };
   const folder = join(dataDirectory, "certificates");
   const answerChallenge: EdgeServer["answerChallenge"] = (token, answer) =>

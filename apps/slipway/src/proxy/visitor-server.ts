@@ -1,13 +1,13 @@
 import { Agent, createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { createServer as createSecureServer } from "node:https";
-import { Server as NetServer, type BlockList } from "node:net";
+import type { BlockList, Server as NetServer } from "node:net";
 import type { Duplex } from "node:stream";
 import { Server as TlsServer } from "node:tls";
 
 import type { DrainOptions, HostTraffic } from "../model/interfaces/edge.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
 import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
-import { BACKLOG, listen, listenNear } from "../network/listen.ts";
+import { BACKLOG, listen, listenNear, stopListening } from "../network/listen.ts";
 import type { Certificate } from "./certificate.ts";
 import { pageHeaders, renderPage, type EdgePage } from "./edge-page.ts";
 import { pathOf, VISIT_HEADER } from "./forwarded-headers.ts";
@@ -87,9 +87,13 @@ export class VisitorServer implements Front {
   #isLeaving = false;
   #sweeper: ReturnType<typeof setInterval> | undefined;
 
-  constructor(onProblem: (message: string) => void = (message) => console.error(message)) {
+  /** `linkHost` is the address on which the ports of routes listen. See `EdgeRoute.port`. */
+  constructor(
+    onProblem: (message: string) => void = (message) => console.error(message),
+    linkHost = "127.0.0.1",
+  ) {
     this.#onProblem = onProblem;
-    this.#links = new LinkPorts({ createServer: () => this.#createServer(false), onProblem });
+    this.#links = new LinkPorts({ createServer: () => this.#createServer(false), host: linkHost, onProblem });
   }
 
   async listen(settings: FrontSettings, last?: Ports): Promise<Ports> {
@@ -363,9 +367,4 @@ function answer(request: IncomingMessage, response: ServerResponse, page: EdgePa
   const { type, body } = renderPage(page, request);
   response.writeHead(page.status, pageHeaders(page, type)).end(request.method === "HEAD" ? "" : body);
   request.resume(); // Discard the rest of the body, so that it does not block the next request.
-}
-
-/** Stops accepting connections. Unlike an HTTP server's `close`, this leaves idle connections open. */
-function stopListening(server: Server): void {
-  if (server.listening) NetServer.prototype.close.call(server);
 }

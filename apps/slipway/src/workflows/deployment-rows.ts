@@ -3,6 +3,7 @@
 import { TerminalError } from "@holdfast/sdk";
 
 import type { Change } from "../database/database.ts";
+import { linkedServices } from "../database/links.ts";
 import { transition } from "../database/transition.ts";
 import { APP_IMAGE } from "../model/cluster-patch.ts";
 import type { DeploymentStatus } from "../model/deployment-status.ts";
@@ -19,7 +20,7 @@ export async function notePlan(
   beside: { readonly sourceDigest?: string } = {},
 ): Promise<void> {
   const { database, regions } = machine;
-  const plan = planOf(built, regions);
+  const plan = await withDiscovery(machine, deployment, planOf(built, regions));
   await requireSidecarAccess(machine, deployment, plan);
   await database.change((change) =>
     change
@@ -28,6 +29,21 @@ export async function notePlan(
       .where("id", "=", deployment)
       .execute(),
   );
+}
+
+/** Adds service discovery to the plan, if any of its regions has edge replicas. */
+async function withDiscovery({ database, regions }: Machine, deployment: string, plan: Plan): Promise<Plan> {
+  const namespaces = regions.flatMap(({ name, edge }) =>
+    edge !== undefined && plan.regions.includes(name) ? [[name, edge.namespace] as const] : [],
+  );
+  if (namespaces.length === 0) return plan;
+  const { environmentId } = await database.read
+    .selectFrom("deployment")
+    .select("environmentId")
+    .where("id", "=", deployment)
+    .executeTakeFirstOrThrow();
+  const links = await linkedServices(database.read, environmentId);
+  return { ...plan, discovery: { namespaces: Object.fromEntries(namespaces), links } };
 }
 
 /**

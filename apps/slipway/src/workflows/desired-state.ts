@@ -6,6 +6,7 @@ import type { Edge, EdgeRoute } from "../model/interfaces/edge.ts";
 import type { InstanceSpec, Region } from "../model/interfaces/region.ts";
 import type { Secrets } from "../model/interfaces/secrets.ts";
 import { clusterTermsOf, parsePlan, termsOf, type Plan } from "../model/plan.ts";
+import { RouteDistributor } from "./region-routes.ts";
 
 /** A route without its version. All routes from one pass share the same version. */
 type Route = Omit<EdgeRoute, "version">;
@@ -35,6 +36,7 @@ export interface DesiredStateParts {
  */
 export class DesiredState {
   readonly #parts: DesiredStateParts;
+  readonly #distributor: RouteDistributor;
   #generation = 0;
   #running: Promise<void> = Promise.resolve();
   /** The pass that starts when `#running` has finished. All calls to `apply` until then share this pass. */
@@ -44,6 +46,7 @@ export class DesiredState {
 
   constructor(parts: DesiredStateParts) {
     this.#parts = parts;
+    this.#distributor = new RouteDistributor(parts.regions, parts.baseDomain);
   }
 
   /** Resolves when everything that was committed before this call has been propagated. */
@@ -72,7 +75,8 @@ export class DesiredState {
       const instances = wanted.filter(({ where }) => where.includes(region.name)).map(({ spec }) => spec);
       region.apply({ generation: this.#generation, instances, live, ...forClusters });
     }
-    const routes = await this.#routes(wanted.map(({ spec }) => spec));
+    const all = await this.#routes(wanted.map(({ spec }) => spec));
+    const routes = await this.#distributor.distribute(this.#parts.database.read, all, wanted);
     for (const host of this.#told) if (!routes.has(host)) routes.set(host, { deployment: undefined });
     this.#told.clear();
     const balances = new Map(

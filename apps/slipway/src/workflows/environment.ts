@@ -20,6 +20,7 @@ import { isInterruption, requireFirst, standDown, standing, whileFirst, type Cla
 import { deleteDeployment, deletePreview, endPreview, isWorkedOn } from "./preview.ts";
 import { retirementStop, type StoppedBy } from "./references.ts";
 import { hasToEndFirst, lacksCapacity, untilAbandonedStopped, untilStopped } from "./regions.ts";
+import { untilSwitched } from "./switch-completion.ts";
 
 /**
  * How long a version's remaining requests may take while traffic is held for the next version. This can be short, because
@@ -153,11 +154,15 @@ function switchVisitors(
   request: ActivationRequest,
 ): Promise<Activation> {
   const { deployment } = request;
-  return shownStep(ctx, machine, { deployment, name: "switch", describe: describeSwitch }, async () => {
+  let lagging: readonly string[] = [];
+  const describe = (activation: Activation): string =>
+    describeSwitch(activation) + (lagging.length === 0 ? "" : `; not yet confirmed in ${lagging.join(", ")}`);
+  return shownStep(ctx, machine, { deployment, name: "switch", describe }, async ({ signal }) => {
     const activation = await machine.database.change((change) =>
       activate(change, ctx.key, request, machine.clock.now()),
     );
     await machine.desired.apply();
+    lagging = await untilSwitched(machine, { environment: ctx.key, request }, activation, signal);
     return activation;
   });
 }

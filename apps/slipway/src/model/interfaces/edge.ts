@@ -91,3 +91,37 @@ export interface Edge {
   /** Removes and returns the request counts that were reported since the last call. */
   takeSamples(): readonly TrafficSample[];
 }
+
+/** A route without its version. All routes that are published together share one version. */
+export type UnversionedRoute = Omit<EdgeRoute, "version">;
+
+/** The complete routes of a region's edge replicas. */
+export interface RegionRoutes {
+  readonly hosts: ReadonlyMap<string, UnversionedRoute>;
+  /** The Service name for the host name of each environment that runs in the region. */
+  readonly services: ReadonlyMap<string, string>;
+}
+
+export interface RegionEdgeStatus {
+  /** The number of ready replicas. */
+  readonly ready: number;
+  /** The number of ready replicas that have reported the latest routes. */
+  readonly current: number;
+  /** The reason the region lags or cannot serve traffic, as a sentence without its final period. */
+  readonly problem?: string;
+}
+
+/** The edge replicas of a region. `traffic` can return several entries for a host name. */
+export interface RegionEdge extends Omit<Edge, "route"> {
+  /** True if only the replicas connect to the region's pods. Otherwise, Slipway and its own edge proxy do so too. */
+  readonly isExclusive: boolean;
+  /** True if at least one ready replica responds to Slipway. */
+  readonly isResponsive: boolean;
+  /** The namespace that contains the replicas and the Services. */
+  readonly namespace: string;
+  /** Replaces the routes, in the background. Call `Region.apply` first, because the replicas also receive its instances. */
+  publish(routes: RegionRoutes): void;
+  /** Resolves when every replica that might serve requests uses the routes that were last published, or later ones. */
+  whenRouted(signal: AbortSignal): Promise<void>;
+  status(): RegionEdgeStatus;
+}

@@ -2,7 +2,9 @@ import type { Writable } from "node:stream";
 
 import type { PatchDocument } from "../cluster-patch.ts";
 import type { PortGuess } from "../image-ports.ts";
+import type { Discovery } from "../service-discovery.ts";
 import type { ImageConfig } from "./builder.ts";
+import type { RegionEdge } from "./edge.ts";
 
 /** Describes the instances of one deployment's program for a region to run. Immutable: a new version is a new deployment. */
 export interface InstanceSpec {
@@ -57,6 +59,7 @@ export interface InstanceSpec {
      * no pod restarts.
      */
     readonly hasLegacyPatch?: boolean;
+    readonly discovery?: Discovery;
   };
 }
 
@@ -192,6 +195,8 @@ export interface Region {
   readonly name: string;
   /** Set if the region runs only deployments with an image, or only those without. */
   readonly takes?: "images" | "folders" | undefined;
+  /** Set if the region has its own edge replicas. */
+  readonly edge?: RegionEdge | undefined;
   /** Starts missing instances and stops surplus ones, in the background. Ignores a generation lower than the current one. */
   apply(desired: DesiredInstances): void;
   /**

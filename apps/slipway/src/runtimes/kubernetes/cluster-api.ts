@@ -54,6 +54,7 @@ export interface Call {
   readonly method?: "GET" | "POST" | "PATCH" | "DELETE";
   readonly query?: Readonly<Record<string, string | number | boolean>>;
   readonly body?: object;
+  readonly headers?: Readonly<Record<string, string>>;
   /** If true, the body of a PATCH is a merge patch instead of a server-side apply. */
   readonly isMerge?: boolean;
   /** The idle timeout in milliseconds, or 0 for none. */
@@ -88,10 +89,15 @@ export class ClusterApi {
    * Reads all pages of a list. The pages form one snapshot. If the snapshot expires between pages, this fails with status
    * 410.
    */
-  async list(path: string, labelSelector: string): Promise<ObjectList> {
+  async list(path: string, labelSelector: string, fieldSelector?: string): Promise<ObjectList> {
     const items: ClusterObject[] = [];
     for (let token = ""; ;) {
-      const query = { labelSelector, limit: PAGE_ITEMS, ...(token !== "" && { continue: token }) };
+      const query = {
+        labelSelector,
+        ...(fieldSelector && { fieldSelector }),
+        limit: PAGE_ITEMS,
+        ...(token !== "" && { continue: token }),
+      };
       const page = await this.call<ObjectList>(path, { query });
       for (const item of page.items) items.push(item);
       token = page.metadata.continue ?? "";
@@ -150,6 +156,7 @@ export class ClusterApi {
       timeout: SILENCE_MS,
       headers: {
         ...access.headers,
+        ...call.headers,
         "user-agent": FIELD_MANAGER,
         ...(token !== undefined && { authorization: `Bearer ${token}` }),
         ...(body && {

@@ -15,11 +15,13 @@ export interface ClusterSettings {
   readonly context?: string;
   /** The time a pod has to be scheduled and pull its image, in seconds. */
   readonly rolloutTimeout?: number;
+  /** Set if the region has edge replicas. With "both", Slipway's own edge proxy also serves the region's pods. */
+  readonly edge?: "replicated" | "both";
 }
 
-const KEYS = ["namespace", "kubeconfig", "context", "rolloutTimeout"];
-const REGION_NAME = /^[a-z][a-z0-9-]{0,30}$/;
-const NAMESPACE = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
+const KEYS = ["namespace", "kubeconfig", "context", "rolloutTimeout", "edge"];
+export const REGION_NAME = /^[a-z][a-z0-9-]{0,30}$/;
+export const NAMESPACE = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 const ROLLOUT_S_MAX = 86_400;
 const EXAMPLE = '{ "eu": { "kubeconfig": "eu.yaml", "namespace": "apps" } }';
 
@@ -45,7 +47,7 @@ export function readClusters(value: unknown, from: string): readonly ClusterSett
       const known = closestName(other, KEYS) ?? KEYS.join(", ");
       throw fault(`unknown setting ${JSON.stringify(other)}. Expected: ${known}`);
     }
-    const { namespace, kubeconfig, context, rolloutTimeout: seconds } = given;
+    const { namespace, kubeconfig, context, rolloutTimeout: seconds, edge } = given;
     if (typeof namespace !== "string" || !NAMESPACE.test(namespace))
       throw fault('"namespace" is required and must consist of lowercase letters, digits and hyphens');
     if (kubeconfig !== undefined && (typeof kubeconfig !== "string" || !/^.+$/.test(kubeconfig)))
@@ -54,6 +56,8 @@ export function readClusters(value: unknown, from: string): readonly ClusterSett
       throw fault('"context" requires a "kubeconfig" and must name one of its contexts');
     if (seconds !== undefined && !(typeof seconds === "number" && seconds >= 1 && seconds <= ROLLOUT_S_MAX))
       throw fault(`"rolloutTimeout" must be from 1 to ${ROLLOUT_S_MAX} seconds`);
+    if (edge !== undefined && edge !== "replicated" && edge !== "both")
+      throw fault('"edge" must be "replicated" or "both"');
     return {
       name,
       namespace,
@@ -62,6 +66,7 @@ export function readClusters(value: unknown, from: string): readonly ClusterSett
         : { kubeconfig: resolve(from, kubeconfig.replace(/^~(?=\/)/, homedir)) }),
       ...(context === undefined ? {} : { context }),
       ...(seconds === undefined ? {} : { rolloutTimeout: seconds }),
+      ...(edge === undefined ? {} : { edge }),
     };
   });
 }

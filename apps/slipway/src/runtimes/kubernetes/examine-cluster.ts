@@ -1,6 +1,7 @@
 import { AccessSource } from "./access.ts";
 import { ClusterApi } from "./cluster-api.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
+import { examineReplicas } from "./edge/examine-replicas.ts";
 import { GRANTED_KINDS, KINDS } from "./kinds.ts";
 
 type Right = readonly [version: string, resource: string, verb: string];
@@ -16,21 +17,28 @@ const RIGHTS: readonly Right[] = [
   ["v1", "pods/attach", "create"],
 ];
 
+/** The additional permissions of a region with edge replicas. */
+const EDGE_RIGHTS: readonly Right[] = Object.entries({
+  configmaps: ["list", "watch", "create", "patch"],
+  services: ["list", "watch", "create", "patch", "delete"],
+  "pods/proxy": ["get", "create"],
+}).flatMap(([resource, verbs]) => verbs.map((verb): Right => ["v1", resource, verb]));
+
 /**
  * Asks the API server whether Slipway has the permissions that it needs, without changing anything. Throws an error that
- * lists the missing ones.
+ * lists the missing ones. Also checks the region's edge replicas.
  */
 export async function examineCluster(
   settings: ClusterSettings,
   environment: Readonly<Record<string, string | undefined>>,
 ): Promise<string> {
-  const { namespace } = settings;
+  const { namespace, edge } = settings;
   const warnings: string[] = [];
   const source = new AccessSource(settings, environment, (warning) => warnings.push(warning));
   const api = new ClusterApi(source, new AbortController().signal);
   const { gitVersion } = await api.call<{ readonly gitVersion: string }>("/version");
   const missing = new Map<string, readonly string[]>();
-  for (const [version, name, verb] of RIGHTS) {
+  for (const [version, name, verb] of edge === undefined ? RIGHTS : [...RIGHTS, ...EDGE_RIGHTS]) {
     const [resource, subresource] = name.split("/");
     const resourceAttributes = {
       namespace,
@@ -45,10 +53,11 @@ export async function examineCluster(
     );
     if (!status.allowed) missing.set(name, [...(missing.get(name) ?? []), verb]);
   }
-  if (missing.size === 0)
-    return [`Kubernetes ${gitVersion}, with all required permissions in ${namespace}`, ...warnings].join(
-      ". Warning: ",
-    );
+  if (missing.size === 0) {
+    const replicas = edge === undefined ? "" : `. ${await examineReplicas(api, namespace, settings.name)}`;
+    const summary = `Kubernetes ${gitVersion}, with all required permissions in ${namespace}${replicas}`;
+    return [summary, ...warnings].join(". Warning: ");
+  }
   const lacks = [...missing].map(([name, verbs]) => `${name} (${verbs.join(", ")})`);
   throw new Error(`In ${namespace}, Slipway lacks permissions for ${lacks.join(", ")}`);
 }

@@ -25,6 +25,9 @@ export const GRANTED_KINDS = {
 } as const;
 export type GrantedKind = keyof typeof GRANTED_KINDS;
 
+const RESOURCES = { ...KINDS, ...GRANTED_KINDS, Service: ["v1", "services"] } as const;
+export type AnyKind = keyof typeof RESOURCES;
+
 export const FIELD_MANAGER = "slipway";
 
 export const LABELS = {
@@ -101,6 +104,7 @@ export interface ClusterObject {
   };
   readonly spec?: Fields;
   readonly data?: Fields;
+  readonly binaryData?: Readonly<Record<string, string>>;
   readonly status?: {
     readonly phase?: string;
     readonly reason?: string;
@@ -112,8 +116,8 @@ export interface ClusterObject {
   };
 }
 
-export function pathOf(namespace: string, kind: Kind | GrantedKind, name?: string): string {
-  const [version, plural] = { ...KINDS, ...GRANTED_KINDS }[kind];
+export function pathOf(namespace: string, kind: AnyKind, name?: string): string {
+  const [version, plural] = RESOURCES[kind];
   const all = `/${version === "v1" ? "api" : "apis"}/${version}/namespaces/${namespace}/${plural}`;
   return name === undefined ? all : `${all}/${encodeURIComponent(name)}`;
 }

@@ -26,16 +26,17 @@ import { Capacity } from "./capacity.ts";
 import { ClusterApi } from "./cluster-api.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
 import { dryRun } from "./dry-run.ts";
+import { ReplicatedEdge } from "./edge/replicated-edge.ts";
 import { failureOfJob } from "./interruptions.ts";
-import { annotationOf, containerOf, labelOf, type ClusterObject } from "./kinds.ts";
+import { annotationOf, containerOf, labelOf, LABELS, type ClusterObject } from "./kinds.ts";
 import { MemoryFile } from "./memory.ts";
 import { hasEnded, Namespace } from "./namespace.ts";
 import { ownerOf, programOf, versionOf, type Program, type Site } from "./objects.ts";
 import { podCommand } from "./pod-command.ts";
 import { eventsOf, probeFailuresIn } from "./pod-events.ts";
-import { addressOf, isOfVersion, PodInstances, statusOf, viewOf } from "./pod-instances.ts";
+import { addressOf, isOfVersion, PodInstances, viewOf } from "./pod-instances.ts";
 import { PodLogs } from "./pod-logs.ts";
-import { failingProbeOf } from "./probes.ts";
+import { notesOfPods } from "./pod-notes.ts";
 import { Patience, waitOfCommand, waitOfInstances, type Wait } from "./progress.ts";
 import { exitReason, lastExitOf, releaseReason } from "./reasons.ts";
 import { Reconciler } from "./reconciler.ts";
@@ -74,6 +75,7 @@ export interface KubernetesRegionOptions extends Omit<ClusterSettings, "name"> {
 export class KubernetesRegion implements Region {
   readonly name: string;
   readonly takes = "images";
+  readonly edge: ReplicatedEdge | undefined;
   readonly #options: KubernetesRegionOptions;
   readonly #site: Site;
   readonly #firstApply = Promise.withResolvers<void>();
@@ -118,8 +120,12 @@ export class KubernetesRegion implements Region {
     const { pods, instances, logs, placed, begun, releases, capacity } = this.#memory.read();
     const api = new ClusterApi(new AccessSource(options, environment, onWarning), this.#closing.signal);
     const onChange = (): void => this.#changed();
-    const namespace = new Namespace({ api, name: options.namespace, owner: ownerOf(site), pods, onChange });
+    const selector = `${LABELS.owner}=${ownerOf(site)}`;
+    const namespace = new Namespace({ api, name: options.namespace, selector, pods, onChange });
     this.#namespace = namespace;
+    const isExclusive = options.edge === "replicated";
+    const programs = (): readonly Program[] => this.#programs;
+    this.edge = options.edge && new ReplicatedEdge({ namespace, site, isExclusive, programs, onChange });
     this.#capacity = new Capacity(namespace, (program) => rolloutTermsOf(site, program), capacity);
     this.#releases = new Releases(namespace, releases);
     this.#reconciler = new Reconciler({
@@ -129,6 +135,7 @@ export class KubernetesRegion implements Region {
       placed,
       begun,
       sizeOf: (program) => this.#capacity.sizeOf(program),
+      isInUse: (deployment) => this.edge?.isInUse(deployment) === true,
       onWarning,
       onPlaced: () => this.#remember(),
     });
@@ -139,8 +146,9 @@ export class KubernetesRegion implements Region {
   apply(desired: DesiredInstances): void {
     const { signal } = this.#closing;
     if (desired.generation <= (this.#desired?.generation ?? -1) || signal.aborted) return;
-    // Neither promise rejects.
-    if (this.#desired === undefined) void Promise.all([this.#namespace.run(signal), this.#tick(signal)]);
+    // None of the promises rejects.
+    if (this.#desired === undefined)
+      void Promise.all([this.#namespace.run(signal), this.#tick(signal), this.edge?.run(signal)]);
     this.#desired = desired;
     this.#firstApply.resolve();
     this.#programs = desired.instances.map((spec) =>
@@ -240,7 +248,10 @@ export class KubernetesRegion implements Region {
       else if (wait !== undefined && wait.stage !== "health")
         add(deployment, `${whose}waiting: ${wait.reason}`);
       else if (away !== undefined) add(deployment, `existing pods keep running, but ${away}`);
-      for (const note of this.#notesOfPods(program)) add(deployment, note);
+      if (program.role === "release" || program.role === "run") continue;
+      const replicas = this.#capacity.replicasOf(program);
+      const ofPods = notesOfPods(this.#site, program, this.#instances.of(program), replicas);
+      for (const note of [...ofPods, ...(this.edge?.notesOf(program) ?? [])]) add(deployment, note);
     }
     for (const deployment of this.#reconciler.placed)
       if (away !== undefined && !notes.has(deployment))
@@ -421,26 +432,11 @@ export class KubernetesRegion implements Region {
     // Apply `minReadySeconds` only before a traffic switch. On a restart of the live version, it would only delay requests.
     const isBeforeSwitch =
       role === "web" && this.#isAwaited(spec.deployment) && !this.#capacity.isLive(program);
-    return waitOfInstances(this.#namespace, program, this.#currentOf(program), refusal, {
+    const obstacle = refusal ?? (role === "web" ? this.edge?.obstacle : undefined);
+    return waitOfInstances(this.#namespace, program, this.#currentOf(program), obstacle, {
       pods: this.#capacity.requiredOf(program),
       minReadyMs: isBeforeSwitch ? rolloutTermsOf(this.#site, program).minReadyMs : 0,
     });
-  }
-
-  #notesOfPods(program: Program): readonly string[] {
-    if (program.role === "release" || program.role === "run") return [];
-    const notes = this.#instances
-      .of(program)
-      .filter((instance) => statusOf(instance) === "unready")
-      .map(
-        ({ pod }) =>
-          `the pod ${pod.metadata.name} is not ready: ${failingProbeOf(pod) ?? "a container is not running"}`,
-      );
-    const { count, autoscaler } = rolloutTermsOf(this.#site, program);
-    const replicas = this.#capacity.replicasOf(program);
-    if (autoscaler !== undefined || replicas <= count) return notes;
-    const scaled = `the Deployment ${program.name} has ${replicas} replicas instead of ${count} because of manual scaling`;
-    return [...notes, `${scaled}. New versions keep that size until you change "instances" or scale it back`];
   }
 
   #patience(): Patience {
@@ -513,7 +509,8 @@ export class KubernetesRegion implements Region {
 
   async #tick(signal: AbortSignal): Promise<void> {
     for (let ticks = 0; !signal.aborted; ticks++) {
-      this.#instances.check();
+      if (this.edge?.isExclusive === true) this.#instances.adopt(this.edge.health());
+      else this.#instances.check();
       this.#instances.examineExits(signal);
       this.#workers.follow(this.#programs, Date.now());
       for (const look of this.#waiters) look();

@@ -14,6 +14,7 @@ export interface MirrorOptions {
   readonly api: ClusterApi;
   readonly path: string;
   readonly labelSelector: string;
+  readonly fieldSelector?: string;
   readonly onChange: () => void;
   /** The objects that Slipway last saw before it restarted. */
   readonly known?: readonly ClusterObject[];
@@ -41,10 +42,10 @@ export class Mirror {
 
   /** Lists and watches the objects until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { api, path, labelSelector, onChange } = this.#options;
+    const { api, path, labelSelector, fieldSelector, onChange } = this.#options;
     for (let pauseMs = PAUSE_MS; !signal.aborted; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
       try {
-        const list = await api.list(path, labelSelector);
+        const list = await api.list(path, labelSelector, fieldSelector);
         this.objects = byName(list.items);
         this.isCurrent = true;
         this.failure = undefined;
@@ -64,10 +65,11 @@ export class Mirror {
 
   /** Returns the resource version from which the next watch resumes. */
   async #watch(from: string, signal: AbortSignal): Promise<string> {
-    const { api, path, labelSelector, onChange, watchMs = WATCH_MS } = this.#options;
+    const { api, path, labelSelector, fieldSelector, onChange, watchMs = WATCH_MS } = this.#options;
     const timeoutSeconds = Math.ceil(watchMs / 1_000);
     const query = {
       labelSelector,
+      ...(fieldSelector && { fieldSelector }),
       watch: true,
       allowWatchBookmarks: true,
       resourceVersion: from,

@@ -1,20 +1,14 @@
 import { hasStatus, type ClusterApi } from "./cluster-api.ts";
-import {
-  ALL_KINDS,
-  labelOf,
-  LABELS,
-  pathOf,
-  type ClusterObject,
-  type GrantedKind,
-  type Kind,
-} from "./kinds.ts";
+import { ALL_KINDS, labelOf, pathOf, type AnyKind, type ClusterObject, type Kind } from "./kinds.ts";
 import { Mirror } from "./mirror.ts";
 
 export interface NamespaceOptions {
   readonly api: ClusterApi;
   readonly name: string;
-  /** See `LABELS.owner`. */
-  readonly owner: string;
+  /** The label selector of the objects. */
+  readonly selector: string;
+  /** The kinds to watch. Default: all. */
+  readonly kinds?: readonly Kind[];
   /** The pods that Slipway last saw before it restarted. */
   readonly pods: readonly ClusterObject[];
   readonly onChange: () => void;
@@ -29,13 +23,13 @@ export class Namespace {
   readonly doomed = new WeakSet<ClusterObject>();
   readonly #mirrors: ReadonlyMap<Kind, Mirror>;
 
-  constructor({ api, name, owner, pods, onChange }: NamespaceOptions) {
+  constructor({ api, name, selector, kinds = ALL_KINDS, pods, onChange }: NamespaceOptions) {
     this.api = api;
     this.name = name;
-    this.selector = `${LABELS.owner}=${owner}`;
+    this.selector = selector;
     const shared = { api, labelSelector: this.selector, onChange };
     this.#mirrors = new Map(
-      ALL_KINDS.map((kind) => [
+      kinds.map((kind) => [
         kind,
         new Mirror({ ...shared, path: this.pathOf(kind), known: kind === "Pod" ? pods : [] }),
       ]),
@@ -56,7 +50,7 @@ export class Namespace {
     return [...this.#mirrors.values()].find(({ failure }) => failure !== undefined)?.failure;
   }
 
-  pathOf(kind: Kind | GrantedKind, name?: string): string {
+  pathOf(kind: AnyKind, name?: string): string {
     return pathOf(this.name, kind, name);
   }
 

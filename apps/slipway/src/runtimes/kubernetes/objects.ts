@@ -8,6 +8,7 @@ import { storedImageName } from "../../model/image-name.ts";
 import type { Pull } from "../../model/interfaces/images.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import { pullSecretLogin } from "../../model/registry-credentials.ts";
+import { usesDiscovery, withServiceLinks } from "../../model/service-discovery.ts";
 import { podUserOf } from "./image-in-pod.ts";
 import {
   ANNOTATIONS,
@@ -19,6 +20,7 @@ import {
   type Kind,
 } from "./kinds.ts";
 import { mergeFor, patchedTemplate, patchesOfPod } from "./pod-patch.ts";
+import { standardLabelsOf } from "./standard-labels.ts";
 import { withStopDelay } from "./stop-delay.ts";
 
 /** A pod on a lost node is replaced after this many seconds. The Kubernetes default is five minutes. */
@@ -120,11 +122,9 @@ function objectOf(kind: Kind, metadata: ClusterObject["metadata"], content: obje
 }
 
 /** Builds the Secrets, which all programs of a deployment share. */
-function secretsOf(
-  site: Site,
-  { deployment, variables = {} }: InstanceSpec,
-  { reference, credentials }: Pull,
-) {
+function secretsOf(site: Site, spec: InstanceSpec, { reference, credentials }: Pull) {
+  const { deployment } = spec;
+  const variables = withServiceLinks(spec.variables ?? {}, spec.cluster?.discovery, site.region);
   const secret = (name: string, type: string, texts: Readonly<Record<string, string>>): WantedObject => {
     const data = Object.fromEntries(Object.entries(texts).map(([key, text]) => [key, base64(text)]));
     return objectOf("Secret", { name, labels: labelsOf(site, deployment) }, { type, data });
@@ -152,7 +152,12 @@ function base64(text: string): string {
 function templateOf(site: Site, program: Program, pull: Pull, secrets: ReturnType<typeof secretsOf>) {
   const { name, role, spec } = program;
   const isLasting = role === "web" || role === "worker";
-  const labels = { ...labelsOf(site, spec.deployment), [LABELS.program]: name, [LABELS.role]: role };
+  const labels = {
+    ...(usesDiscovery(spec.cluster?.discovery, site.region) && standardLabelsOf(role, spec)),
+    ...labelsOf(site, spec.deployment),
+    [LABELS.program]: name,
+    [LABELS.role]: role,
+  };
   const annotations = {
     [ANNOTATIONS.version]: versionOf(site, spec),
     ...(spec.files !== undefined && { [ANNOTATIONS.environment]: spec.files }),

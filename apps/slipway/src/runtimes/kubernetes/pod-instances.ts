@@ -68,6 +68,10 @@ export interface PodInstance {
   examined?: { readonly finishedAt: string | undefined; cause?: string | undefined };
 }
 
+/** The result of an edge replica's health checks of a pod. */
+export type PodHealth = Pick<PodInstance, "isAnswering"> &
+  Partial<Pick<PodInstance, "reason" | "isListening" | "silentSince">>;
+
 interface Check {
   readonly address: Address;
   readonly begunAt: number;
@@ -100,6 +104,10 @@ export class PodInstances {
         [uid, { index, isServing, isAnswering, hasServed, servingSince }] as const,
     );
     return Object.fromEntries([...this.#remembered, ...own]);
+  }
+
+  all(): readonly PodInstance[] {
+    return [...this.#instances.values()];
   }
 
   of({ name }: Pick<Program, "name">): readonly PodInstance[] {
@@ -147,6 +155,24 @@ export class PodInstances {
         (hasServed && instance.silentSince === undefined) || isOnNetwork(address),
       ]).then(([result, isReachable]) => this.#judge(instance, { address, begunAt, result, isReachable }));
     }
+  }
+
+  /**
+   * Uses the results of edge replicas instead of `check`. `reports` has each replica's results by pod UID. A new pod must
+   * pass the checks of all replicas. A pod that has served stays healthy while it passes those of any replica. Without
+   * reports, nothing changes.
+   */
+  adopt(reports: readonly Readonly<Record<string, PodHealth>>[]): void {
+    if (reports.length === 0) return;
+    let hasChanged = false;
+    for (const [uid, instance] of this.#instances) {
+      const results = reports.map((report): PodHealth => report[uid] ?? { isAnswering: false });
+      const decisive = results.find(({ isAnswering }) => isAnswering === instance.hasServed) ?? results[0];
+      const { isAnswering = false, reason, isListening = false, silentSince } = decisive ?? {};
+      hasChanged ||= isAnswering !== instance.isAnswering || reason !== instance.reason;
+      Object.assign(instance, { isAnswering, reason, isListening, silentSince });
+    }
+    if (hasChanged) this.#onChange();
   }
 
   /**
@@ -292,6 +318,10 @@ export function addressOf({ program: { role, spec }, pod }: PodInstance): Addres
   const host = pod.status?.podIP;
   if (role !== "web" || host === undefined) return undefined;
   return { host, port: portOf(spec), ...(spec.protocol && { protocol: spec.protocol }) };
+}
+
+export function healthOf({ isAnswering, reason, isListening, silentSince }: PodInstance): PodHealth {
+  return isAnswering ? { isAnswering } : { isAnswering, reason, isListening, silentSince };
 }
 
 export function isOfVersion({ pod }: PodInstance, version: string): boolean {

@@ -48,6 +48,8 @@ export interface ReconcilerOptions {
   readonly placed: readonly string[];
   readonly begun: Memory["begun"];
   readonly sizeOf: (program: Program) => Size;
+  /** Returns true if an edge replica might still send requests to the deployment. Its web pods are then kept. */
+  readonly isInUse?: (deployment: string) => boolean;
   /** Called after `placed` grows, before any object is created. Also called after `begun` grows. */
   readonly onPlaced: () => void;
   readonly onWarning: (message: string) => void;
@@ -122,12 +124,16 @@ export class Reconciler {
     }
     this.changes = changes;
     const names = new Set(programs.map(({ name }) => name));
+    const wanted = new Set(programs.map(({ spec }) => spec.deployment));
     const isKept = (kind: Kind, object: ClusterObject): boolean => {
       const deployment = labelOf(object, "deployment");
       if (releasing.has(deployment) && (kind === "Secret" || labelOf(object, "role") === "release"))
         return true;
-      if (kind === "Secret") return unknown.has(deployment) || keys.has(`${kind} ${object.metadata.name}`);
-      return names.has(labelOf(object, "program"));
+      if (kind === "Secret" && wanted.has(deployment))
+        return unknown.has(deployment) || keys.has(`${kind} ${object.metadata.name}`);
+      if (names.has(labelOf(object, "program"))) return true;
+      const isForTraffic = kind === "Secret" || labelOf(object, "role") === "web";
+      return isForTraffic && this.#options.isInUse?.(deployment) === true;
     };
     if (unknown.size === 0)
       for (const key of this.#applied.keys()) if (!keys.has(key)) this.#applied.delete(key);
@@ -136,7 +142,7 @@ export class Reconciler {
     for (const name of this.refusals.keys()) if (!names.has(name)) this.refusals.delete(name);
     for (const [image, { at }] of this.#pulls) if (Date.now() - at > PULL_MS) this.#pulls.delete(image);
     try {
-      await this.#sweep(isKept, new Set([...releasing, ...programs.map(({ spec }) => spec.deployment)]));
+      await this.#sweep(isKept, new Set([...releasing, ...wanted]));
     } catch (error) {
       this.failure = reasonOf(error);
     }

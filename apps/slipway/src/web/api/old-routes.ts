@@ -74,7 +74,7 @@ async function rollBack(product: Product, { actor, scope }: Visitor, request: Re
 async function appStatus(
   product: Product,
   { name: app }: ProjectView,
-  { id, name: environment, hosts, live }: EnvironmentView,
+  { id, name: environment, hosts, live, notes }: EnvironmentView,
 ): Promise<object> {
   const detail = live === undefined ? undefined : await product.views.deployment(live);
   const history = await product.views.history(id);
@@ -84,6 +84,7 @@ async function appStatus(
     environment,
     url: product.urlOf(hosts[0] ?? ""),
     live: live ?? null,
+    ...(notes === undefined ? {} : { notes }),
     ...(domains.length === 0 ? {} : { domains }),
     regions: (detail?.instances ?? []).map((instance) => ({ ...instance, isLive: true })),
     ...(detail?.workers === undefined ? {} : { workers: detail.workers }),

@@ -7,7 +7,7 @@ export class FakeNamespace extends Namespace {
   isAway = false;
 
   constructor() {
-    super({ name: "apps", owner: "test", pods: [] } as unknown as NamespaceOptions);
+    super({ name: "apps", selector: "slipway/owner=test", pods: [] } as unknown as NamespaceOptions);
   }
 
   override get isCurrent(): boolean {

@@ -25,6 +25,11 @@ export function RegionSummary({ deployment }: { readonly deployment: DeploymentD
           <Row key={`worker ${worker.name}`} name={worker.name} kind="worker" instances={worker.instances} />
         ))}
       </ul>
+      {deployment.notes?.map((note) => (
+        <p key={note} class="notice">
+          <Name>{note}</Name>
+        </p>
+      ))}
     </Section>
   );
 }

@@ -19,16 +19,27 @@ export function MachinePage(): JSX.Element {
   return (
     <Page title="Regions" summary={summaryOf(machine)} cli={["status"]}>
       <ul class="lines instances">
-        {regions.map(({ name, instances: all, healthy }) => (
+        {regions.map(({ name, instances: all, healthy, edge }) => (
           <li key={name}>
             <b>
               <Name>{name}</Name>
             </b>
-            <small>{healthText(all, healthy)}</small>
-            <Badge {...(all === 0 ? EMPTY : healthy === all ? HEALTHY : DEGRADED)} />
+            <small>
+              {healthText(all, healthy)}
+              {edge && `. ${edge.current} of ${edge.ready} ready edge replicas have the latest routes`}
+            </small>
+            <Badge {...(edge?.problem === undefined ? stateOf(all, healthy) : DEGRADED)} />
           </li>
         ))}
       </ul>
+      {regions.map(
+        ({ name, edge }) =>
+          edge?.problem !== undefined && (
+            <p key={name} class="notice">
+              <Name>{`${name}: ${edge.problem}.`}</Name>
+            </p>
+          ),
+      )}
       <Section title="Capacity of this machine">
         <dl class="card room">
           <Room name="Instances" used={instances.wanted} size={instances.max}>
@@ -47,6 +58,11 @@ function healthText(all: number, healthy: number): string {
   if (all === 0) return "No instances";
   if (healthy < all) return `${healthy} of ${all} ${all === 1 ? "instance" : "instances"} healthy`;
   return all === 1 ? "1 instance, healthy" : `${all} instances, all healthy`;
+}
+
+function stateOf(all: number, healthy: number): State {
+  if (all === 0) return EMPTY;
+  return healthy === all ? HEALTHY : DEGRADED;
 }
 
 const HEALTHY: State = { word: "Healthy", mark: "done" };

@@ -1,0 +1,97 @@
+import { readFileSync } from "node:fs";
+import { resolve } from "node:path";
+
+import type { Command } from "commander";
+
+import { readConfig, SETTINGS, UsageError, type GivenSettings } from "../../platform/config.ts";
+import type { EdgeReplicaOptions } from "../../proxy/replica/edge-replica.ts";
+import { NAMESPACE, REGION_NAME } from "../../runtimes/kubernetes/cluster-settings.ts";
+import type { CommandContext } from "../command-context.ts";
+import { ExitCode } from "../exit-code.ts";
+import type { Runner } from "../runner.ts";
+
+const OWN_NAMESPACE = "/var/run/secrets/kubernetes.io/serviceaccount/namespace";
+const PORT_MAX = 65_535;
+const DELAY_S_MAX = 3_600;
+
+interface EdgeOptions extends GivenSettings {
+  readonly region: string;
+  readonly namespace?: string;
+  readonly kubeconfig?: string;
+  readonly context?: string;
+  readonly adminPort: string;
+  readonly shutdownDelay: string;
+}
+
+/** Adds the `edge` command, which runs one edge replica. */
+export function addEdge(program: Command, run: Runner): void {
+  program
+    .command("edge")
+    .summary("run an edge replica in a Kubernetes region")
+    .description(
+      "Run a stateless replica of the edge proxy in a Kubernetes region. Of the server options, it uses --host (default: 0.0.0.0), --edge-port and --trust-proxies.",
+    )
+    .requiredOption("--region <name>", "name of the region in Slipway's configuration")
+    .option("--namespace <name>", "namespace of the region; default: the pod's namespace")
+    .option("--kubeconfig <file>", "credentials for the API server; default: the pod's service account")
+    .option("--context <name>", "context in the kubeconfig")
+    .option("--admin-port <n>", "port for probes, Slipway and the other replicas", "8001")
+    .option("--shutdown-delay <seconds>", "how long to accept connections after SIGTERM", "10")
+    .action(run(runReplica));
+}
+
+async function runReplica(context: CommandContext): Promise<ExitCode> {
+  const options = replicaOptionsOf(context);
+  const { EdgeReplica } = await import("../../proxy/replica/edge-replica.ts");
+  const stop = new AbortController();
+  for (const signal of ["SIGTERM", "SIGINT"] as const) process.on(signal, () => stop.abort());
+  // An error in one request must not abort all the others.
+  process.on("uncaughtException", (error) =>
+    options.log(`The edge replica recovered from an internal error: ${error.stack ?? error.message}`),
+  );
+  return (await new EdgeReplica(options).run(stop.signal)) === "stopped" ? ExitCode.ok : ExitCode.failed;
+}
+
+function replicaOptionsOf(command: CommandContext): EdgeReplicaOptions {
+  const options = command.options as EdgeOptions;
+  const { environment, folder } = command.caller;
+  const { region: name, namespace = ownNamespace(), kubeconfig, context } = options;
+  if (!REGION_NAME.test(name))
+    throw new UsageError(`--region is "${name}", but must be a region name, such as "eu-1".`);
+  if (!NAMESPACE.test(namespace))
+    throw new UsageError(
+      `--namespace is "${namespace}", but must consist of lowercase letters, digits and hyphens.`,
+    );
+  if (context !== undefined && kubeconfig === undefined)
+    throw new UsageError("--context requires --kubeconfig.");
+  const host = options.host ?? (environment[SETTINGS.host.variable] || "0.0.0.0");
+  const { edge, edgePort } = readConfig({ ...options, host }, environment, folder);
+  return {
+    cluster: {
+      name,
+      namespace,
+      ...(kubeconfig !== undefined && { kubeconfig: resolve(folder, kubeconfig) }),
+      ...(context !== undefined && { context }),
+    },
+    host: edge.host,
+    trustedProxies: edge.trustedProxies,
+    port: wholeNumber("--edge-port", String(edgePort), 1, PORT_MAX),
+    adminPort: wholeNumber("--admin-port", options.adminPort, 1, PORT_MAX),
+    shutdownDelayMs: 1_000 * wholeNumber("--shutdown-delay", options.shutdownDelay, 0, DELAY_S_MAX),
+    environment,
+    log: (message) => command.print(message),
+  };
+}
+
+function ownNamespace(): string {
+  try {
+    return readFileSync(OWN_NAMESPACE, "utf8").trim();
+  } catch {
+    throw new UsageError("--namespace is required outside a pod that has a service account.");
+  }
+}
+
+function wholeNumber(flag: string, text: string, min: number, max: number): number {
+  if (/^\d+$/.test(text) && Number(text) >= min && Number(text) <= max) return Number(text);
+  throw new UsageError(`${flag} is "${text}", but must be a whole number from ${min} to ${max}.`);
+}

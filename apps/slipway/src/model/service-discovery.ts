@@ -1,0 +1,43 @@
+/** The names by which pods call other environments in a region with edge replicas. */
+
+import { hostLabel } from "./host-label.ts";
+
+export const SERVICE_PORT = 80;
+
+/**
+ * The service discovery of one deployment. It is fixed when the deployment is planned, because a later change would alter
+ * the pod template and restart the pods.
+ */
+export interface Discovery {
+  /** The namespace of each region in which the deployment uses service discovery, by region name. */
+  readonly namespaces: Readonly<Record<string, string>>;
+  /** The Service name for the loopback URL of each link to another project. */
+  readonly links: Readonly<Record<string, string>>;
+}
+
+/** Returns the Service name for an environment's host label. Unlike a host label, it must start with a letter. */
+export function serviceNameOf(label: string): string {
+  return /^[a-z]/.test(label) ? label : hostLabel(`app-${label}`);
+}
+
+/** Replaces the links in the variables with the URLs of Services. The port is explicit, because gRPC clients default to 443. */
+export function withServiceLinks(
+  variables: Readonly<Record<string, string>>,
+  discovery: Discovery | undefined,
+  region: string,
+): Readonly<Record<string, string>> {
+  if (!usesDiscovery(discovery, region)) return variables;
+  const { namespaces, links } = discovery;
+  return Object.fromEntries(
+    Object.entries(variables).map(([name, value]) => [
+      name,
+      Object.hasOwn(links, value)
+        ? `http://${links[value]}.${namespaces[region]}.svc:${SERVICE_PORT}`
+        : value,
+    ]),
+  );
+}
+
+export function usesDiscovery(discovery: Discovery | undefined, region: string): discovery is Discovery {
+  return discovery !== undefined && Object.hasOwn(discovery.namespaces, region);
+}

@@ -1,0 +1,74 @@
+/** The admin port of an edge replica. Without the token, a client learns only the results of the probes. */
+
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import { json } from "node:stream/consumers";
+
+import { reasonOf } from "../../model/error-reason.ts";
+import type { EdgeAnswer } from "../../model/interfaces/edge.ts";
+import {
+  CURRENT_HEADER,
+  PASS_HEADER,
+  type ReplicaReport,
+  type SyncRequest,
+  type VisitRequest,
+  type VisitResponse,
+} from "../../runtimes/kubernetes/edge/admin-protocol.ts";
+import { hashOfPass } from "../../runtimes/kubernetes/edge/routes-document.ts";
+
+const BODY_BYTES_MAX = 1_024 * 1_024;
+/** Longer than the API server keeps an idle connection, so that the replica never closes one that is about to be reused. */
+const IDLE_MS_MAX = 120_000;
+const JSON_TYPE = { "content-type": "application/json" };
+
+export interface AdminTarget {
+  readonly region: string;
+  readonly isReady: boolean;
+  /** See `ReplicaReport`. */
+  readonly isCurrent: boolean;
+  /** Undefined until the replica has routes. */
+  readonly passHash: string | undefined;
+  sync(request: SyncRequest): Promise<ReplicaReport>;
+  visit(request: VisitRequest, signal: AbortSignal): Promise<EdgeAnswer>;
+}
+
+export function createAdminServer(target: AdminTarget): Server {
+  return createServer({ keepAliveTimeout: IDLE_MS_MAX }, (request, response) => {
+    handle(target, request, response).catch((error: unknown) => {
+      if (response.headersSent) response.destroy();
+      else respond(response, 400, { message: `the request is invalid: ${reasonOf(error)}` });
+    });
+  });
+}
+
+async function handle(
+  target: AdminTarget,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  const route = `${request.method} ${request.url}`;
+  if (target.isCurrent) response.setHeader(CURRENT_HEADER, target.region);
+  if (route === "GET /live") return respond(response, 200, {});
+  if (route === "GET /ready") return respond(response, target.isReady ? 200 : 503, {});
+  if (target.passHash === undefined) return respond(response, 503, { message: "it has no routes yet" });
+  // The comparison need not take constant time, because the hash is not secret.
+  if (hashOfPass(String(request.headers[PASS_HEADER] ?? "")) !== target.passHash)
+    return respond(response, 403, { message: "it rejected the token" });
+  if (route !== "POST /sync" && route !== "POST /visit")
+    return respond(response, 404, { message: "it does not support the request" });
+  if (!(Number(request.headers["content-length"]) <= BODY_BYTES_MAX))
+    return respond(response, 413, { message: "the request must have a Content-Length of at most 1 MiB" });
+  const body = await json(request);
+  if (route === "POST /sync") return respond(response, 200, await target.sync(body as SyncRequest));
+  // Send the headers now, because a visit can take longer than Slipway waits for them.
+  response.writeHead(200, JSON_TYPE).flushHeaders();
+  const closed = new AbortController();
+  response.once("close", () => closed.abort());
+  const result: VisitResponse = await target
+    .visit(body as VisitRequest, closed.signal)
+    .catch((error: unknown) => ({ failure: reasonOf(error) }));
+  response.end(JSON.stringify(result));
+}
+
+function respond(response: ServerResponse, status: number, body: object): void {
+  response.writeHead(status, JSON_TYPE).end(JSON.stringify(body));
+}

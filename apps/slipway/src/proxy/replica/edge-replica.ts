@@ -1,0 +1,200 @@
+import { setImmediate as nextIteration, setTimeout as sleep } from "node:timers/promises";
+
+import type { EdgeAnswer } from "../../model/interfaces/edge.ts";
+import { listen } from "../../network/listen.ts";
+import type { Environment } from "../../network/proxy-choice.ts";
+import { AccessSource } from "../../runtimes/kubernetes/access.ts";
+import { ClusterApi } from "../../runtimes/kubernetes/cluster-api.ts";
+import type { ClusterSettings } from "../../runtimes/kubernetes/cluster-settings.ts";
+import {
+  replicasMirror,
+  type ReplicaReport,
+  type SyncRequest,
+  type VisitRequest,
+} from "../../runtimes/kubernetes/edge/admin-protocol.ts";
+import type { RoutesDocument } from "../../runtimes/kubernetes/edge/routes-document.ts";
+import { EdgeServer } from "../edge-server.ts";
+import type { FrontSettings } from "../front.ts";
+import { VisitorServer } from "../visitor-server.ts";
+import { createAdminServer, type AdminTarget } from "./admin-server.ts";
+import { ClusterView } from "./cluster-view.ts";
+import { whenIsolated } from "./isolation.ts";
+import { RemoteDrains } from "./remote-drains.ts";
+import { SampleOutbox } from "./sample-outbox.ts";
+
+const TICK_MS = 250;
+/** How long idle client connections stay open after the replica has stopped listening, in milliseconds. */
+const IDLE_CLOSE_MS = 5_000;
+/** Slipway counts as down if it has sent no request for this many milliseconds. */
+const SLIPWAY_SILENT_MS = 10_000;
+/** How long an exiting replica waits for Slipway to collect the last samples, in milliseconds. */
+const LAST_SAMPLES_MS = 3_000;
+/** How long requests in flight delay the deletion of a deployment that has been removed from the routes, in milliseconds. */
+const LAST_REQUESTS_MS = 10_000;
+
+export interface EdgeReplicaOptions extends Pick<FrontSettings, "host" | "port" | "trustedProxies"> {
+  readonly cluster: Pick<ClusterSettings, "name" | "namespace" | "kubeconfig" | "context">;
+  readonly adminPort: number;
+  /** How long the replica accepts connections after it has stopped being ready, in milliseconds. */
+  readonly shutdownDelayMs: number;
+  readonly environment: Environment;
+  readonly log: (message: string) => void;
+  /** See `whenIsolated`. */
+  readonly isolatedMs?: number;
+}
+
+/** A stateless edge proxy for one Kubernetes region. It needs neither Slipway nor its database to serve traffic. */
+export class EdgeReplica implements AdminTarget {
+  readonly region: string;
+  readonly #options: EdgeReplicaOptions;
+  readonly #closing = new AbortController();
+  readonly #api: ClusterApi;
+  readonly #view: ClusterView;
+  readonly #front: VisitorServer;
+  readonly #edge: EdgeServer;
+  readonly #drains: RemoteDrains;
+  readonly #outbox: SampleOutbox;
+  /** The host name of a held request, for each deployment that has no instances. */
+  readonly #wanted = new Map<string, string>();
+  /** Deployments that have been removed from the routes and still have requests in flight. */
+  readonly #removed = new Set<{ readonly deployment: string }>();
+  #state: "starting" | "ready" | "stopping" = "starting";
+  #updates = 0;
+  #syncedAt = Number.NEGATIVE_INFINITY;
+  /** The last time at which Slipway had received all samples. */
+  #deliveredAt = 0;
+  #problem: string | undefined = undefined;
+
+  constructor(options: EdgeReplicaOptions) {
+    const { cluster, host, trustedProxies, environment, log } = options;
+    this.region = cluster.name;
+    this.#options = options;
+    this.#api = new ClusterApi(new AccessSource(cluster, environment, log), this.#closing.signal);
+    this.#view = new ClusterView({
+      api: this.#api,
+      namespace: cluster.namespace,
+      region: cluster.name,
+      onRoutes: (routes, previous) => this.#route(routes, previous),
+    });
+    this.#front = new VisitorServer(log, host);
+    this.#edge = new EdgeServer([this.#view], this.#front, { host, trustedProxies });
+    this.#edge.onWanted((name, deployment) => this.#wanted.set(deployment, name));
+    this.#drains = new RemoteDrains(this.#edge);
+    this.#outbox = new SampleOutbox(() => this.#edge.takeSamples());
+  }
+
+  get isReady(): boolean {
+    return this.#state === "ready";
+  }
+
+  get isCurrent(): boolean {
+    return this.isReady && this.#view.isCurrent;
+  }
+
+  get passHash(): string | undefined {
+    return this.#view.routes?.passHash;
+  }
+
+  /**
+   * Serves traffic until `stop` aborts or the replica is isolated, and then shuts down gracefully. An isolated replica shuts
+   * down instead of only failing its readiness probe, because open connections would keep sending it requests.
+   */
+  async run(stop: AbortSignal): Promise<"stopped" | "isolated"> {
+    const { cluster, host, port, adminPort, isolatedMs, log } = this.#options;
+    const { signal } = this.#closing;
+    const admin = createAdminServer(this);
+    const ticker = setInterval(() => this.#tick(), TICK_MS);
+    try {
+      if ((await listen(admin, adminPort, host)) === undefined) throw portInUse(adminPort);
+      if ((await this.#edge.listen(port)) !== port) throw portInUse(port);
+      const peers = replicasMirror({ api: this.#api, name: cluster.namespace }, this.region);
+      void Promise.all([this.#view.run(signal), peers.run(signal)]); // Neither promise rejects.
+      const isStale = (): boolean => this.isReady && !this.#view.isCurrent;
+      const isolation = { region: this.region, isStale, peers: () => peers.objects.values(), isolatedMs };
+      const isIsolated = await whenIsolated(isolation, stop);
+      if (isIsolated) log("This replica has lost the API server, but other replicas have not.");
+      await this.#shutDown();
+      return isIsolated ? "isolated" : "stopped";
+    } finally {
+      clearInterval(ticker);
+      this.#closing.abort();
+      admin.close().closeAllConnections();
+      await this.#edge.close();
+    }
+  }
+
+  async sync(request: SyncRequest): Promise<ReplicaReport> {
+    this.#syncedAt = performance.now();
+    this.#drains.follow(request.drains, this.#view.routes?.version ?? 0);
+    await nextIteration(); // Lets the drain of an idle deployment complete.
+    const { version = 0, programs = [] } = this.#view.routes ?? {};
+    const wanted = [...this.#wanted];
+    this.#wanted.clear(); // A held request repeats its signal, so a lost response only delays the start.
+    const batch = this.#outbox.next(request);
+    if (batch === undefined) this.#deliveredAt = performance.now();
+    return {
+      version,
+      isCurrent: this.isCurrent,
+      deployments: [...programs, ...this.#removed].map(({ deployment }) => deployment),
+      health: this.#view.health(),
+      drained: this.#drains.completed,
+      wanted,
+      traffic: this.#edge.traffic(),
+      batch,
+    };
+  }
+
+  visit({ host, deployment, path }: VisitRequest, signal: AbortSignal): Promise<EdgeAnswer> {
+    return this.#edge.visit(host, signal, deployment, path);
+  }
+
+  #route(routes: RoutesDocument, previous: RoutesDocument | undefined): void {
+    // The API server determines the order of the documents, so `routes.version` is not compared.
+    const version = ++this.#updates;
+    for (const [host] of previous?.hosts ?? []) this.#edge.route(host, { deployment: undefined, version });
+    for (const [host, route] of routes.hosts) this.#edge.route(host, { ...route, version });
+    const remaining = new Set(routes.programs.map(({ deployment }) => deployment));
+    for (const program of previous?.programs ?? []) {
+      if (remaining.has(program.deployment)) continue;
+      const forget = (): boolean => this.#removed.delete(program);
+      this.#removed.add(program);
+      this.#edge.whenDrained(program.deployment, AbortSignal.timeout(LAST_REQUESTS_MS)).then(forget, forget);
+    }
+  }
+
+  #tick(): void {
+    const { port, log } = this.#options;
+    if (this.#state === "starting" && this.#view.isComplete) {
+      this.#state = "ready";
+      log(`The edge replica of ${this.region} is ready on port ${port}.`);
+    }
+    this.#view.check();
+    if (performance.now() - this.#syncedAt > SLIPWAY_SILENT_MS) {
+      this.#drains.follow([], 0);
+      this.#wanted.clear();
+    }
+    const { problem, isCurrent } = this.#view;
+    if (problem === this.#problem || (problem === undefined && !isCurrent)) return;
+    this.#problem = problem;
+    log(problem === undefined ? "The routes and the pods are up to date." : `${problem}.`);
+  }
+
+  /** The replica follows the cluster and reports to Slipway until the end, because it still has requests in flight. */
+  async #shutDown(): Promise<void> {
+    const { shutdownDelayMs, log } = this.#options;
+    const hasServed = this.isReady;
+    this.#state = "stopping";
+    log("Shutting down.");
+    // Ingress controllers and kube-proxy keep opening connections until they have seen the change of the endpoints.
+    if (hasServed) await sleep(shutdownDelayMs);
+    await this.#front.leave(IDLE_CLOSE_MS);
+    const closedAt = performance.now();
+    if (closedAt - this.#syncedAt > SLIPWAY_SILENT_MS) return;
+    while (this.#deliveredAt < closedAt && performance.now() - closedAt < LAST_SAMPLES_MS)
+      await sleep(TICK_MS);
+  }
+}
+
+function portInUse(port: number): Error {
+  return new Error(`Port ${port} is in use or requires more privileges.`);
+}

@@ -1,0 +1,100 @@
+/**
+ * The requests that Slipway sends to the admin port of an edge replica, through the API server's `pods/proxy`. Slipway and
+ * the replicas are upgraded separately, so changes to these messages must be backward and forward compatible.
+ */
+
+import { itemsOf } from "../../../model/cluster-patch.ts";
+import type { DrainOptions, EdgeAnswer, HostTraffic } from "../../../model/interfaces/edge.ts";
+import type { TrafficSample } from "../../../model/traffic-counts.ts";
+import type { ClusterApi } from "../cluster-api.ts";
+import { conditionOf, pathOf, type ClusterObject } from "../kinds.ts";
+import { Mirror } from "../mirror.ts";
+import type { PodHealth } from "../pod-instances.ts";
+
+export const ADMIN_PORT = 8_001;
+/** Carries the token. The API server does not forward the `Authorization` header. */
+export const PASS_HEADER = "x-slipway-pass";
+/** A replica that is current sets this response header to the name of its region. See `ReplicaReport.isCurrent`. */
+export const CURRENT_HEADER = "x-slipway-current";
+
+export interface DrainRequest {
+  readonly id: string;
+  readonly deployment: string;
+  /** The drain starts when the replica has at least this version of the routes. */
+  readonly version: number;
+  readonly options: DrainOptions;
+}
+
+/** The body of `POST /sync`. */
+export interface SyncRequest {
+  /** Identifies the Slipway process. */
+  readonly session: string;
+  /** The ID of the last batch of samples that this process has received from the replica. */
+  readonly received: string | undefined;
+  /** All drains that Slipway is waiting for. The replica cancels any other drain. */
+  readonly drains: readonly DrainRequest[];
+}
+
+export interface SampleBatch {
+  readonly id: string;
+  readonly samples: readonly TrafficSample[];
+}
+
+/** The response to `POST /sync`. */
+export interface ReplicaReport {
+  /** The version of the routes in use. */
+  readonly version: number;
+  /** True if the replica is ready and its view of the cluster is current. */
+  readonly isCurrent: boolean;
+  /** The deployments whose pods the replica still needs. */
+  readonly deployments: readonly string[];
+  /** The results of the replica's health checks, by pod UID. */
+  readonly health: Readonly<Record<string, PodHealth>>;
+  /** The IDs of the completed drains. */
+  readonly drained: readonly string[];
+  /** The deployments that have held requests and no instances. */
+  readonly wanted: readonly (readonly [deployment: string, host: string])[];
+  readonly traffic: readonly HostTraffic[];
+  readonly batch: SampleBatch | undefined;
+}
+
+/** The body of `POST /visit`. See `Edge.visit`. */
+export interface VisitRequest {
+  readonly host: string;
+  readonly deployment: string | undefined;
+  readonly path: string | undefined;
+}
+
+export type VisitResponse = EdgeAnswer | { readonly failure: string };
+
+export function replicaLabels(region: string): Readonly<Record<string, string>> {
+  return { "app.kubernetes.io/name": "slipway-edge", "slipway/edge": region };
+}
+
+export function replicaSelector(region: string): string {
+  return Object.entries(replicaLabels(region))
+    .map((label) => label.join("="))
+    .join(",");
+}
+
+export function replicasMirror(
+  { api, name }: { readonly api: ClusterApi; readonly name: string },
+  region: string,
+): Mirror {
+  const labelSelector = replicaSelector(region);
+  return new Mirror({ api, path: pathOf(name, "Pod"), labelSelector, onChange: () => undefined });
+}
+
+export function adminPortOf({ spec }: ClusterObject): number {
+  const ports = itemsOf(spec?.["containers"]).flatMap((container) => itemsOf(container["ports"]));
+  return Number(ports.find(({ name }) => name === "admin")?.["containerPort"] ?? ADMIN_PORT);
+}
+
+/** Returns the path at which the API server proxies requests to the pod's admin port. */
+export function adminPathOf(namespace: string, pod: ClusterObject): string {
+  return `${pathOf(namespace, "Pod", pod.metadata.name)}:${adminPortOf(pod)}/proxy`;
+}
+
+export function isReady(pod: ClusterObject): boolean {
+  return conditionOf(pod, "Ready")?.status === "True";
+}

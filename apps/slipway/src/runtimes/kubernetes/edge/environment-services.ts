@@ -1,0 +1,118 @@
+/**
+ * Service discovery. Each environment has a Service that selects the edge replicas. The Service's target port identifies the
+ * environment, so a caller can send any Host header.
+ */
+
+import { hash } from "node:crypto";
+
+import { fieldsAt, itemsOf } from "../../../model/cluster-patch.ts";
+import { reasonOf } from "../../../model/error-reason.ts";
+import { SERVICE_PORT } from "../../../model/service-discovery.ts";
+import { hasStatus } from "../cluster-api.ts";
+import { FIELD_MANAGER, LABELS } from "../kinds.ts";
+import { Mirror } from "../mirror.ts";
+import type { Namespace } from "../namespace.ts";
+import { replicaLabels } from "./admin-protocol.ts";
+import type { Routes } from "./routes-document.ts";
+
+/** The target ports. They are below the ephemeral range, so outbound connections do not occupy them. */
+const PORTS = { from: 10_000, count: 22_768 };
+const SYNC_MS = 500;
+const RETRY_MS = 5_000;
+
+/** Assigns a target port to each host name that has a Service. A host name keeps its port from `previous`. */
+export function withServicePorts(
+  hosts: Routes["hosts"],
+  services: ReadonlyMap<string, string>,
+  previous: Routes["hosts"],
+): Routes["hosts"] {
+  if (services.size > PORTS.count / 2)
+    throw new Error(`a region supports at most ${PORTS.count / 2} environments. Delete unused previews`);
+  const known = new Map(previous.map(([host, { port }]) => [host, port]));
+  // Includes the ports of removed Services, which may still receive calls for a moment.
+  const taken = new Set(known.values());
+  const freePort = (host: string): number => {
+    for (let offset = hash("sha256", host, "buffer").readUInt32BE(); ; offset++) {
+      const port = PORTS.from + (offset % PORTS.count);
+      if (taken.has(port)) continue;
+      taken.add(port);
+      return port;
+    }
+  };
+  return hosts.map(([host, { port: _, ...route }]) => [
+    host,
+    services.has(host) ? { ...route, port: known.get(host) ?? freePort(host) } : route,
+  ]);
+}
+
+/** Creates, repairs and deletes the Services of a region. Never changes a Service that Slipway does not own. */
+export class EnvironmentServices {
+  readonly mirror: Mirror;
+  /** The reason a Service could not be updated, by the host name of its environment. */
+  failures: ReadonlyMap<string, string> = new Map();
+  readonly #namespace: Namespace;
+  readonly #selector: Readonly<Record<string, string>>;
+  readonly #owner: string;
+  /** The time of the next pass. Infinity while a pass is running. */
+  #syncAt = 0;
+
+  constructor(namespace: Namespace, region: string, owner: string) {
+    this.#namespace = namespace;
+    this.#selector = replicaLabels(region);
+    this.#owner = owner;
+    const { api, selector: labelSelector } = namespace;
+    const path = namespace.pathOf("Service");
+    this.mirror = new Mirror({ api, path, labelSelector, onChange: () => undefined });
+  }
+
+  /** Runs a pass if one is due. `names` has the Service name of each host name. Never rejects. */
+  async sync({ hosts }: Routes, names: ReadonlyMap<string, string>): Promise<void> {
+    if (!this.mirror.isCurrent || performance.now() < this.#syncAt) return;
+    this.#syncAt = Number.POSITIVE_INFINITY;
+    const namespace = this.#namespace;
+    const failures = new Map<string, string>();
+    const used = new Set<string>();
+    for (const [host, { port }] of hosts) {
+      const name = names.get(host);
+      if (name === undefined || port === undefined) continue;
+      try {
+        if (used.has(name)) throw new Error("another environment has a Service with that name");
+        used.add(name);
+        await this.#ensure(name, port);
+      } catch (error) {
+        const reason = hasStatus(error, 409)
+          ? "Slipway does not own the existing Service with that name. Delete that Service to let Slipway create its own"
+          : reasonOf(error);
+        failures.set(host, `the Service ${name} cannot be updated: ${reason}`);
+      }
+    }
+    for (const [name, { metadata }] of this.mirror.objects) {
+      if (used.has(name) || metadata.deletionTimestamp !== undefined) continue;
+      const body = { preconditions: { uid: metadata.uid } };
+      await namespace.api.call(namespace.pathOf("Service", name), { method: "DELETE", body }).catch(
+        (error: unknown) => failures.set(name, reasonOf(error)), // The next pass retries.
+      );
+    }
+    this.failures = failures;
+    this.#syncAt = performance.now() + (failures.size === 0 ? SYNC_MS : RETRY_MS);
+  }
+
+  async #ensure(name: string, targetPort: number): Promise<void> {
+    const namespace = this.#namespace;
+    const existing = this.mirror.objects.get(name);
+    const spec = { selector: this.#selector, ports: [{ name: "web", port: SERVICE_PORT, targetPort }] };
+    if (existing === undefined) {
+      const labels = { "app.kubernetes.io/managed-by": FIELD_MANAGER, [LABELS.owner]: this.#owner };
+      const body = { apiVersion: "v1", kind: "Service", metadata: { name, labels }, spec };
+      await namespace.api.call(namespace.pathOf("Service"), { method: "POST", body });
+      return;
+    }
+    const selector = fieldsAt(existing.spec, "selector");
+    const isCorrect =
+      itemsOf(existing.spec?.["ports"])[0]?.["targetPort"] === targetPort &&
+      Object.entries(this.#selector).every(([label, value]) => selector[label] === value);
+    if (isCorrect) return;
+    const body = { metadata: { uid: existing.metadata.uid }, spec };
+    await namespace.api.call(namespace.pathOf("Service", name), { method: "PATCH", isMerge: true, body });
+  }
+}

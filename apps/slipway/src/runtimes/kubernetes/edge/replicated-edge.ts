@@ -1,0 +1,245 @@
+import { createHmac, randomUUID } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import type {
+  DrainOptions,
+  EdgeAnswer,
+  HostTraffic,
+  RegionEdge,
+  RegionEdgeStatus,
+  RegionRoutes,
+} from "../../../model/interfaces/edge.ts";
+import type { TrafficSample } from "../../../model/traffic-counts.ts";
+import type { Namespace } from "../namespace.ts";
+import { ownerOf, portOf, type Program, type Site } from "../objects.ts";
+import type { PodHealth } from "../pod-instances.ts";
+import type { Refusal } from "../reconciler.ts";
+import { isReady, type VisitRequest, type VisitResponse } from "./admin-protocol.ts";
+import { EnvironmentServices } from "./environment-services.ts";
+import { ReplicaSet, type Replica } from "./replica-set.ts";
+import { hashOfPass, type RoutedProgram } from "./routes-document.ts";
+import { RoutesPublisher } from "./routes-publisher.ts";
+
+const TICK_MS = 50;
+/** A problem is shown after it has lasted this many milliseconds. Every change causes a shorter lag. */
+const SHOWN_AFTER_MS = 3_000;
+const NO_REPLICA = 'no edge replica is ready. Run "slipway doctor" to check the replicas';
+
+export interface ReplicatedEdgeOptions {
+  readonly namespace: Namespace;
+  readonly site: Site;
+  readonly isExclusive: boolean;
+  /** Returns the programs that the region must run. */
+  readonly programs: () => readonly Program[];
+  /** Called when the result of `status` or `notesOf` changes. */
+  readonly onChange: () => void;
+}
+
+/** Slipway's side of a region's edge replicas. All communication goes through the API server. */
+export class ReplicatedEdge implements RegionEdge {
+  readonly isExclusive: boolean;
+  readonly namespace: string;
+  readonly #options: ReplicatedEdgeOptions;
+  readonly #passHash: string;
+  readonly #publisher: RoutesPublisher;
+  readonly #replicas: ReplicaSet;
+  readonly #services: EnvironmentServices;
+  #isClosed = false;
+  #waiting = 0;
+  #healthyAt = performance.now();
+  #problem: string | undefined = undefined;
+
+  constructor(options: ReplicatedEdgeOptions) {
+    const { namespace, site } = options;
+    const pass = createHmac("sha256", site.identity).update(`edge ${site.region}`).digest("hex");
+    this.isExclusive = options.isExclusive;
+    this.namespace = namespace.name;
+    this.#options = options;
+    this.#passHash = hashOfPass(pass);
+    this.#publisher = new RoutesPublisher(namespace, site.region, ownerOf(site));
+    this.#replicas = new ReplicaSet(namespace, site.region, pass);
+    this.#services = new EnvironmentServices(namespace, site.region, ownerOf(site));
+  }
+
+  /** Runs until `signal` aborts. Never rejects. */
+  async run(signal: AbortSignal): Promise<void> {
+    const [publisher, replicas, services] = [this.#publisher, this.#replicas, this.#services];
+    for (const { mirror } of [publisher, replicas, services]) void mirror.run(signal);
+    for (
+      let shown = "";
+      !signal.aborted;
+      await sleep(TICK_MS, undefined, { signal }).catch(() => undefined)
+    ) {
+      void publisher.sync();
+      const { published, wanted } = publisher;
+      if (published && wanted) void services.sync(published, wanted.services);
+      replicas.poll(this.#waiting > 0);
+      const problem = this.#lag() ?? (this.isResponsive ? services.mirror.failure : NO_REPLICA);
+      if (problem === undefined) this.#healthyAt = performance.now();
+      this.#problem = performance.now() - this.#healthyAt < SHOWN_AFTER_MS ? undefined : problem;
+      const text = JSON.stringify([this.status(), [...services.failures]]);
+      if (text !== shown) this.#options.onChange();
+      shown = text;
+    }
+    this.#isClosed = true;
+  }
+
+  get isResponsive(): boolean {
+    return this.#replicas.current().length > 0;
+  }
+
+  /** The reason that no replica can check the health of new pods, if Slipway depends on those checks. */
+  get obstacle(): Refusal | undefined {
+    if (!this.isExclusive) return undefined;
+    const { published, failure } = this.#publisher;
+    const isWorking = this.isResponsive && (published !== undefined || failure === undefined);
+    const reason = isWorking ? undefined : (this.#lag() ?? NO_REPLICA);
+    return reason === undefined ? undefined : { code: "region_unhealthy", reason, isOfCluster: true, at: 0 };
+  }
+
+  publish({ hosts, services }: RegionRoutes): void {
+    const programs = this.#options.programs().filter(({ role }) => role === "web");
+    this.#replicas.keep(hosts);
+    this.#publisher.want({
+      passHash: this.#passHash,
+      // Sort, so that the order of the database's rows cannot cause a write.
+      hosts: [...hosts].toSorted(([one], [other]) => (one < other ? -1 : 1)),
+      programs: programs.map(routedProgramOf),
+      services,
+    });
+  }
+
+  async whenRouted(signal: AbortSignal): Promise<void> {
+    const { version } = await this.#until(() => this.#publisher.published, signal);
+    await this.#untilAll((replica) => this.#hasVersion(replica, version), signal);
+  }
+
+  async whenDrained(deployment: string, signal: AbortSignal, options: DrainOptions = {}): Promise<void> {
+    const { programs } = await this.#until(() => this.#publisher.wanted, signal);
+    // If the deployment is no longer scheduled to run, `isInUse` protects its remaining requests.
+    if (!programs.some((program) => program.deployment === deployment)) return;
+    const { version } = await this.#until(() => this.#publisher.published, signal);
+    const drain = { id: randomUUID(), deployment, version, options };
+    this.#replicas.drains.add(drain);
+    await this.#untilAll(({ report }) => report?.drained.includes(drain.id) === true, signal).finally(() =>
+      this.#replicas.drains.delete(drain),
+    );
+  }
+
+  /**
+   * Returns true if a replica might still send requests to the deployment. The region must not delete its web pods until
+   * this returns false, even if the drain has timed out.
+   */
+  isInUse(deployment: string): boolean {
+    return (
+      this.#publisher.mayOffer(deployment) ||
+      !this.#replicas.mirror.isCurrent ||
+      this.#replicas.active().some(({ report }) => report?.deployments.includes(deployment) ?? true)
+    );
+  }
+
+  /** Returns the health check results of each replica that responds, by pod UID. */
+  health(): readonly Readonly<Record<string, PodHealth>>[] {
+    return this.#replicas.current().map(({ report }) => report?.health ?? {});
+  }
+
+  async visit(host: string, signal: AbortSignal, deployment?: string, path?: string): Promise<EdgeAnswer> {
+    const replica = await this.#until(() => this.#replicas.current()[0], signal);
+    const body: VisitRequest = { host, deployment, path };
+    const response = await this.#replicas.call<VisitResponse>(replica, "/visit", {
+      body,
+      signal,
+      silenceMs: 0,
+    });
+    if ("failure" in response) throw new Error(response.failure);
+    return response;
+  }
+
+  onWanted(listener: (host: string, deployment: string) => void): void {
+    this.#replicas.onWanted = listener;
+  }
+
+  lastVisit(host: string): number | undefined {
+    return this.#replicas.lastVisit(host);
+  }
+
+  traffic(): readonly HostTraffic[] {
+    return this.#replicas.traffic();
+  }
+
+  takeSamples(): readonly TrafficSample[] {
+    return this.#replicas.samples.splice(0);
+  }
+
+  status(): RegionEdgeStatus {
+    const ready = this.#replicas.active().filter(({ pod }) => isReady(pod));
+    const version = this.#publisher.published?.version ?? Number.POSITIVE_INFINITY;
+    return {
+      ready: ready.length,
+      current: ready.filter((replica) => this.#hasVersion(replica, version)).length,
+      ...(this.#problem !== undefined && { problem: this.#problem }),
+    };
+  }
+
+  /** Returns the problems that affect a program, as sentences without their final period. */
+  notesOf({ role, spec }: Program): readonly string[] {
+    const notes = role === "web" ? [this.#problem, this.#services.failures.get(spec.host)] : [];
+    return notes.filter((note) => note !== undefined);
+  }
+
+  /** Returns the reason that the replicas are not known to use the latest routes. */
+  #lag(): string | undefined {
+    const { published, failure = "the write is in flight" } = this.#publisher;
+    if (published === undefined) return `the edge replicas do not have the latest routes: ${failure}`;
+    const { mirror } = this.#replicas;
+    if (mirror.failure !== undefined) return `the edge replicas cannot be checked: ${mirror.failure}`;
+    for (const replica of this.#replicas.active()) {
+      const { pod, failure: reason } = replica;
+      if (reason !== undefined && isReady(pod))
+        return `the edge replica ${pod.metadata.name} does not respond to Slipway: ${reason}`;
+      if (reason === undefined && !this.#hasVersion(replica, published.version))
+        return `the edge replica ${pod.metadata.name} does not have the latest routes`;
+    }
+    return undefined;
+  }
+
+  /** A version above the stored one does not count. It comes from a deleted ConfigMap and a clock that was ahead. */
+  #hasVersion({ report }: Replica, version: number): boolean {
+    const reported = report?.version ?? 0;
+    return version <= reported && reported <= (this.#publisher.stored?.version ?? 0);
+  }
+
+  async #untilAll(isDone: (replica: Replica) => boolean, signal: AbortSignal): Promise<void> {
+    const replicas = this.#replicas;
+    await this.#until(
+      () => (replicas.mirror.isCurrent && replicas.active().every(isDone)) || undefined,
+      signal,
+    );
+  }
+
+  async #until<Result>(check: () => Result | undefined, signal: AbortSignal): Promise<Result> {
+    this.#waiting += 1;
+    try {
+      for (; ; await sleep(TICK_MS)) {
+        signal.throwIfAborted();
+        if (this.#isClosed) throw new Error(`${this.#options.site.region} has been closed.`);
+        const result = check();
+        if (result !== undefined) return result;
+      }
+    } finally {
+      this.#waiting -= 1;
+    }
+  }
+}
+
+function routedProgramOf({ name, spec }: Program): RoutedProgram {
+  const { deployment, host, health, protocol } = spec;
+  return {
+    name,
+    deployment,
+    host,
+    port: portOf(spec),
+    ...(health && { health }),
+    ...(protocol && { protocol }),
+  };
+}

@@ -1,0 +1,123 @@
+import { reasonOf } from "../../../model/error-reason.ts";
+import { hasStatus } from "../cluster-api.ts";
+import { FIELD_MANAGER, labelOf, LABELS, type ClusterObject } from "../kinds.ts";
+import type { Mirror } from "../mirror.ts";
+import type { Namespace } from "../namespace.ts";
+import { withServicePorts } from "./environment-services.ts";
+import {
+  decodeRoutes,
+  encodeRoutes,
+  routesMirror,
+  routesName,
+  type Routes,
+  type RoutesDocument,
+} from "./routes-document.ts";
+
+const RETRY_MS = 1_000;
+
+export interface WantedRoutes extends Routes {
+  /** The Service name of each host name that has a Service. */
+  readonly services: ReadonlyMap<string, string>;
+}
+
+/** Keeps a region's routes ConfigMap equal to the wanted routes. Writes nothing before the first call to `want`. */
+export class RoutesPublisher {
+  readonly mirror: Mirror;
+  /** The last document that the ConfigMap is known to have contained. */
+  stored: RoutesDocument | undefined = undefined;
+  wanted: WantedRoutes | undefined = undefined;
+  /** The reason the last write failed. */
+  failure: string | undefined = undefined;
+  readonly #namespace: Namespace;
+  readonly #name: string;
+  readonly #owner: string;
+  /** The value of `wanted` that `stored` corresponds to. Undefined while the ConfigMap's content is uncertain. */
+  #confirmed: WantedRoutes | undefined = undefined;
+  /** The deployments that the ConfigMap may contain. Undefined until the ConfigMap has been read. */
+  #offered: ReadonlySet<string> | undefined = undefined;
+  #wantedText = "";
+  #isDue = false;
+  /** The earliest time for the next attempt. Infinity while an attempt is in flight. */
+  #attemptAt = 0;
+
+  constructor(namespace: Namespace, region: string, owner: string) {
+    this.#namespace = namespace;
+    this.#name = routesName(region);
+    this.#owner = owner;
+    // The watch only triggers a comparison, so that a deleted or edited ConfigMap is repaired.
+    this.mirror = routesMirror(namespace, region, () => (this.#isDue = true));
+  }
+
+  /** The stored document, if it contains the wanted routes. */
+  get published(): RoutesDocument | undefined {
+    return this.#confirmed !== undefined && this.#confirmed === this.wanted ? this.stored : undefined;
+  }
+
+  /** Returns true if a replica that reads the ConfigMap now might route requests to the deployment. */
+  mayOffer(deployment: string): boolean {
+    return this.#offered?.has(deployment) ?? true;
+  }
+
+  want(routes: WantedRoutes): void {
+    const text = JSON.stringify([routes, [...routes.services]]);
+    if (text === this.#wantedText) return;
+    this.#wantedText = text;
+    this.wanted = routes;
+    this.#isDue = true;
+  }
+
+  /** Updates the ConfigMap if an update is due. Never rejects. */
+  async sync(): Promise<void> {
+    const { wanted } = this;
+    if (wanted === undefined || !this.#isDue || performance.now() < this.#attemptAt) return;
+    this.#isDue = false;
+    this.#attemptAt = Number.POSITIVE_INFINITY;
+    try {
+      this.stored = await this.#write(wanted);
+      this.#offered = new Set(deploymentsOf(this.stored));
+      this.#confirmed = wanted;
+      this.failure = undefined;
+      this.#attemptAt = 0;
+    } catch (error) {
+      this.failure = reasonOf(error);
+      this.#isDue = true;
+      this.#attemptAt = performance.now() + RETRY_MS;
+    }
+  }
+
+  async #write({ passHash, hosts, programs, services }: WantedRoutes): Promise<RoutesDocument> {
+    const namespace = this.#namespace;
+    const name = this.#name;
+    const path = namespace.pathOf("ConfigMap", name);
+    const existing = await namespace.api
+      .call<ClusterObject>(path)
+      .catch((error: unknown) => (hasStatus(error, 404) ? undefined : Promise.reject(error)));
+    this.#confirmed = undefined;
+    if (existing !== undefined && labelOf(existing, "owner") !== this.#owner)
+      throw new Error(
+        `the ConfigMap ${name} does not belong to this Slipway server. Delete the ConfigMap, or rename the region`,
+      );
+    const found = existing && decodeRoutes(existing);
+    const previous = found ?? this.stored;
+    const routes = { passHash, hosts: withServicePorts(hosts, services, previous?.hosts ?? []), programs };
+    this.#offered = new Set([...(this.#offered ?? []), ...deploymentsOf(found)]);
+    if (found && JSON.stringify(found) === JSON.stringify({ version: found.version, ...routes }))
+      return found;
+    // The clock keeps the version increasing even if the ConfigMap was deleted while Slipway was down.
+    const version = Math.max(Date.now(), 1 + (found?.version ?? 0), 1 + (this.stored?.version ?? 0));
+    const document = { version, ...routes };
+    const labels = { "app.kubernetes.io/managed-by": FIELD_MANAGER, [LABELS.owner]: this.#owner };
+    // The resource version prevents a delayed request from overwriting newer routes.
+    const metadata = { name, labels, resourceVersion: existing?.metadata.resourceVersion };
+    const body = { apiVersion: "v1", kind: "ConfigMap", metadata, ...encodeRoutes(document) };
+    // A request that fails without a response may still take effect.
+    this.#offered = new Set([...this.#offered, ...deploymentsOf(document)]);
+    if (existing !== undefined) await namespace.api.call(path, { method: "PATCH", isMerge: true, body });
+    else await namespace.api.call(namespace.pathOf("ConfigMap"), { method: "POST", body });
+    return document;
+  }
+}
+
+function deploymentsOf(routes: Routes | undefined): readonly string[] {
+  return routes?.programs.map(({ deployment }) => deployment) ?? [];
+}

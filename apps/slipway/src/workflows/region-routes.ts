@@ -1,0 +1,82 @@
+import type { Reader } from "../database/database.ts";
+import type { UnversionedRoute } from "../model/interfaces/edge.ts";
+import type { InstanceSpec, Region } from "../model/interfaces/region.ts";
+import { parsePlan } from "../model/plan.ts";
+import { serviceNameOf } from "../model/service-discovery.ts";
+
+type Routes = ReadonlyMap<string, UnversionedRoute>;
+
+/** The most deployments that one query reads. */
+const QUERY_IDS_MAX = 500;
+
+/**
+ * Distributes the routes among the edge proxies. An edge proxy that serves none of a version's regions gets an offline route
+ * for it, so that clients get an explanation immediately instead of a timeout.
+ */
+export class RouteDistributor {
+  readonly #regions: readonly Region[];
+  readonly #baseDomain: string;
+  /** The regions of each deployment that has a route. A deployment's regions never change. */
+  #placements: ReadonlyMap<string, readonly string[]> = new Map();
+
+  constructor(regions: readonly Region[], baseDomain: string) {
+    this.#regions = regions;
+    this.#baseDomain = baseDomain;
+  }
+
+  /** Publishes the routes to the regions that have edge replicas. Returns the routes for Slipway's own edge proxy. */
+  async distribute(
+    reader: Reader,
+    routes: Map<string, UnversionedRoute>,
+    running: readonly { readonly where: readonly string[]; readonly spec: InstanceSpec }[],
+  ): Promise<Map<string, UnversionedRoute>> {
+    if (this.#regions.every(({ edge }) => edge === undefined)) return routes;
+    await this.#readPlacements(reader, routes);
+    const labels = await reader.selectFrom("environment").select("label").execute();
+    for (const { name, edge } of this.#regions) {
+      if (edge === undefined) continue;
+      // Include environments whose first version is starting, so that the Service exists before the switch.
+      const starting = new Set(
+        running.filter(({ where }) => where.includes(name)).map(({ spec }) => spec.host),
+      );
+      const services = labels
+        .map(({ label }) => [`${label}.${this.#baseDomain}`, serviceNameOf(label)] as const)
+        .filter(([host]) => starting.has(host) || this.#regionsOf(routes.get(host))?.includes(name));
+      const hosts = this.#limited(routes, [name], `The application does not run in the region ${name}.`);
+      edge.publish({ hosts, services: new Map(services) });
+    }
+    const own = this.#regions.filter(({ edge }) => edge?.isExclusive !== true).map(({ name }) => name);
+    return this.#limited(routes, own, "The application is served only by the edge replicas in its cluster.");
+  }
+
+  #regionsOf(route: UnversionedRoute | undefined): readonly string[] | undefined {
+    return this.#placements.get(route?.deployment ?? "");
+  }
+
+  #limited(routes: Routes, served: readonly string[], reason: string): Map<string, UnversionedRoute> {
+    return new Map(
+      [...routes].map(([host, route]) => {
+        const isServed = this.#regionsOf(route)?.some((name) => served.includes(name)) ?? true;
+        return [host, isServed || route.state === "offline" ? route : { ...route, state: "offline", reason }];
+      }),
+    );
+  }
+
+  async #readPlacements(reader: Reader, routes: Routes): Promise<void> {
+    const ids = new Set([...routes.values()].flatMap(({ deployment }) => deployment ?? []));
+    const placements = new Map([...this.#placements].filter(([id]) => ids.has(id)));
+    const unknown = [...ids].filter((id) => !placements.has(id));
+    while (unknown.length > 0) {
+      const rows = await reader
+        .selectFrom("deployment")
+        .select(["id", "plan"])
+        .where("id", "in", unknown.splice(0, QUERY_IDS_MAX))
+        .execute();
+      for (const { id, plan } of rows) {
+        const regions = parsePlan(plan)?.regions;
+        if (regions !== undefined) placements.set(id, regions);
+      }
+    }
+    this.#placements = placements;
+  }
+}

@@ -1,0 +1,52 @@
+import { setTimeout as sleep } from "node:timers/promises";
+
+import type { Activation } from "../database/activate.ts";
+import { pendingRequests } from "../database/requests.ts";
+import { storedPlan } from "./long-requests.ts";
+import type { Machine } from "./machine.ts";
+import { until, type Claim } from "./precedence.ts";
+
+/** How long a switch waits for its last region with `"ready": "all but one"`, in milliseconds. */
+const DISPENSABLE_MS = 10_000;
+
+/**
+ * Waits until the edge replicas in the regions of both versions use the new route. Returns the regions that have not
+ * confirmed it. The database already contains the switch, so those regions catch up later.
+ *
+ * The wait ends early if another request needs the environment. An unreachable region therefore never blocks a rollback in
+ * the other regions.
+ */
+export async function untilSwitched(
+  machine: Machine,
+  { environment, request }: Claim,
+  { outcome, from }: Activation,
+  cancelled: AbortSignal,
+): Promise<readonly string[]> {
+  if (outcome !== "switch" || machine.regions.every(({ edge }) => edge === undefined)) return [];
+  const plan = await storedPlan(machine, request.deployment);
+  const previous = from === undefined ? undefined : await storedPlan(machine, from);
+  const names = new Set([...(plan?.regions ?? []), ...(previous?.regions ?? [])]);
+  const regions = machine.regions.filter(({ name, edge }) => edge !== undefined && names.has(name));
+  const pending = new Set(regions.map(({ name }) => name));
+  const done = new AbortController();
+  const signal = AbortSignal.any([cancelled, done.signal]);
+  const routed = regions.map(async ({ name, edge }) => {
+    await edge?.whenRouted(signal);
+    pending.delete(name);
+  });
+  // A region that the new version has left is always dispensable, because a deployment is the way to leave a lost region.
+  const isEnough = (): boolean => {
+    const required = plan?.regions.filter((name) => pending.has(name)) ?? [];
+    return required.length <= (plan?.settings.ready === "all but one" && plan.regions.length > 1 ? 1 : 0);
+  };
+  const dispensed = async (): Promise<void> => {
+    do await sleep(DISPENSABLE_MS, undefined, { signal });
+    while (!isEnough());
+  };
+  const overtaken = until(machine, signal, async () => {
+    const requests = await pendingRequests(machine.database.read, environment);
+    return { isMet: requests.some(({ id, isQueued }) => id !== request.id && isQueued === 1) };
+  });
+  await Promise.race([Promise.all(routed), dispensed(), overtaken]).finally(() => done.abort());
+  return [...pending];
+}
