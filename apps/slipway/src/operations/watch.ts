@@ -146,7 +146,10 @@ export class Watch {
     for (const { id, label, plan, liveAt, live } of rows) {
       if (commandsOf(regions, live).length > 0 || (await pendingRequests(database.read, id)).length > 0)
         continue;
-      const idleMs = parsePlan(plan)?.settings.idleStopMs ?? Number.POSITIVE_INFINITY;
+      const { settings, regions: names = [] } = parsePlan(plan) ?? {};
+      // A replica that does not respond may be serving the preview.
+      if (regions.some((region) => names.includes(region.name) && region.edge?.isFullyResponsive === false)) continue;
+      const idleMs = settings?.idleStopMs ?? Number.POSITIVE_INFINITY;
       const latest = Math.max(liveAt ?? 0, edge.lastVisit(`${label}.${baseDomain}`) ?? 0);
       if (clock.now() - latest < idleMs) continue;
       await engine.call(services.environment.stop, id, "idle");

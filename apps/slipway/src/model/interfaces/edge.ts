@@ -117,6 +117,8 @@ export interface RegionEdge extends Omit<Edge, "route"> {
   readonly isExclusive: boolean;
   /** True if at least one ready replica responds to Slipway. */
   readonly isResponsive: boolean;
+  /** True if all replicas respond to Slipway. Otherwise, `lastVisit` may be out of date. */
+  readonly isFullyResponsive: boolean;
   /** The namespace that contains the replicas and the Services. */
   readonly namespace: string;
   /** Replaces the routes, in the background. Call `Region.apply` first, because the replicas also receive its instances. */

@@ -88,6 +88,12 @@ export class ReplicatedEdge implements RegionEdge {
     return this.#replicas.current().length > 0;
   }
 
+  get isFullyResponsive(): boolean {
+    const replicas = this.#replicas;
+    const responds = ({ report, failure }: Replica): boolean => report !== undefined && failure === undefined;
+    return replicas.mirror.isCurrent && replicas.active().every(responds);
+  }
+
   /** The reason that no replica can check the health of new pods, if Slipway depends on those checks. */
   get obstacle(): Refusal | undefined {
     if (!this.isExclusive) return undefined;
