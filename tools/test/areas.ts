@@ -159,6 +159,7 @@ export const AREAS: readonly Area[] = [
     minutes: 11,
     paths: [
       `${SLIPWAY}runtimes/kubernetes/`,
+      `${SLIPWAY}proxy/replica/`,
       "apps/slipway/demos/kubernetes/",
       "apps/slipway/test-servers/kubernetes",
       "deploy/helm/holdfast/",

@@ -145,7 +145,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ],
     [
       "proxy",
-      "The edge proxy: routing, TLS, gRPC and WebSockets; `certificates/` orders and renews certificates",
+      "The edge proxy: routing, TLS, gRPC and WebSockets; `certificates/` orders and renews certificates, and `replica/` runs the proxy in a cluster",
     ],
     [
       "runtimes",
