@@ -292,3 +292,19 @@ describe("the wait for a new pod", () => {
     );
   });
 });
+
+it("requires the checks of all edge replicas for a new pod, and of any replica for a pod that has served", () => {
+  const { instances, report } = open();
+  const statuses = () => report(pod("a"), pod("new"));
+  const [passing, failing] = [{ isAnswering: true }, { isAnswering: false, reason: "it returned 500" }];
+  statuses();
+  instances.adopt([{ a: failing }, { a: passing, new: passing }]);
+  assert.deepEqual(statuses(), ["healthy", "starting"]);
+  instances.adopt([
+    { a: failing, new: passing },
+    { a: failing, new: passing },
+  ]);
+  assert.deepEqual(statuses(), ["restarting", "healthy"]);
+  instances.adopt([]);
+  assert.deepEqual(statuses(), ["restarting", "healthy"]);
+});

@@ -1,0 +1,63 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { describe, it } from "node:test";
+import { setImmediate } from "node:timers/promises";
+
+import { hashOfPass } from "../../runtimes/kubernetes/edge/routes-document.ts";
+import { UnderWay } from "../under-way.ts";
+import { createAdminServer } from "./admin-server.ts";
+import { RemoteDrains } from "./remote-drains.ts";
+import { SampleOutbox } from "./sample-outbox.ts";
+
+describe("the sample outbox", () => {
+  it("repeats a batch until it is acknowledged", () => {
+    const waiting = ["a", "b"];
+    const outbox = new SampleOutbox(() => waiting.splice(0, 1));
+    const first = outbox.next({ session: "1" });
+    assert.equal(outbox.next({ session: "1" }), first);
+    const second = outbox.next({ session: "1", received: first.id });
+    assert.deepEqual([first.samples, second.samples], [["a"], ["b"]]);
+    assert.equal(outbox.next({ session: "1", received: second.id }), undefined);
+  });
+
+  it("never sends a batch to a second Slipway process", () => {
+    const waiting = ["a", "b"];
+    const outbox = new SampleOutbox(() => waiting.splice(0, 1));
+    outbox.next({ session: "1" });
+    assert.deepEqual(outbox.next({ session: "2" }).samples, ["b"]);
+  });
+});
+
+it("completes a drain only with the required routes and after the last request", async () => {
+  const underWay = new UnderWay();
+  const drains = new RemoteDrains(underWay);
+  const completedAt = async (version) => {
+    drains.follow([{ id: "drain", deployment: "v1", version: 7, options: {} }], version);
+    await setImmediate();
+    return drains.completed;
+  };
+  assert.deepEqual(await completedAt(6), []);
+  const passage = underWay.begin("shop", "v1");
+  assert.deepEqual(await completedAt(7), []);
+  underWay.end(passage);
+  assert.deepEqual(await completedAt(7), ["drain"]);
+  drains.follow([], 7);
+  assert.deepEqual(drains.completed, []);
+});
+
+it("requires the token for everything on the admin port except the probes", async (t) => {
+  const passHash = hashOfPass("token");
+  const target = { region: "eu", isReady: true, passHash, sync: async () => ({ version: 1 }) };
+  const server = createAdminServer(target).listen(0, "127.0.0.1");
+  t.after(() => server.close().closeAllConnections());
+  await once(server, "listening");
+  const url = `http://127.0.0.1:${server.address().port}`;
+  const post = async (path, pass, body = "{}") =>
+    (await fetch(`${url}${path}`, { method: "POST", body, headers: { "x-slipway-pass": pass } })).status;
+  assert.equal((await fetch(`${url}/ready`)).status, 200);
+  for (const path of ["/sync", "/visit"])
+    for (const pass of ["", passHash]) assert.equal(await post(path, pass), 403);
+  assert.deepEqual([await post("/sync", "token"), await post("/sync", "token", "{")], [200, 400]);
+  target.passHash = undefined;
+  assert.equal(await post("/sync", ""), 503);
+});
