@@ -76,15 +76,18 @@ export class DesiredState {
       region.apply({ generation: this.#generation, instances, live, ...forClusters });
     }
     const all = await this.#routes(wanted.map(({ spec }) => spec));
-    const routes = await this.#distributor.distribute(this.#parts.database.read, all, wanted);
-    for (const host of this.#told) if (!routes.has(host)) routes.set(host, { deployment: undefined });
-    this.#told.clear();
     const balances = new Map(
       wanted.flatMap(({ spec, balance }) => (balance ? [[spec.deployment, balance]] : [])),
     );
-    for (const [host, route] of routes) {
+    for (const [host, route] of all) {
       const balance = balances.get(route.deployment ?? "");
-      edge.route(host, { ...route, ...(balance && { balance }), version: this.#generation });
+      if (balance !== undefined) all.set(host, { ...route, balance });
+    }
+    const routes = await this.#distributor.distribute(this.#parts.database.read, all, wanted);
+    for (const host of this.#told) if (!routes.has(host)) routes.set(host, { deployment: undefined });
+    this.#told.clear();
+    for (const [host, route] of routes) {
+      edge.route(host, { ...route, version: this.#generation });
       if (route.deployment !== undefined) this.#told.add(host);
     }
   }
