@@ -1,0 +1,104 @@
+/** Drives canary rollouts in a `World`, with traffic that follows the routes of the fake edge proxy. */
+
+import assert from "node:assert/strict";
+
+import { TrafficHistory } from "../database/traffic-history.ts";
+import type { EdgeCanary } from "../model/interfaces/edge.ts";
+import { countRequest, emptyCounts, type TrafficSample } from "../model/traffic-counts.ts";
+import { Canaries } from "../operations/canaries.ts";
+import type { CanaryView } from "../operations/canary-view.ts";
+import { Traffic } from "../operations/traffic.ts";
+import type { World } from "./world.ts";
+
+const HOST = "shop.localhost";
+export const STEPS = [
+  { percent: 5, durationMs: 20_000 },
+  { percent: 50, durationMs: 20_000 },
+];
+
+export interface Load {
+  /** The number of requests to each version in each region. */
+  readonly requests?: number;
+  /** The canary's server errors, by region. */
+  readonly errors?: Readonly<Record<string, number>>;
+}
+
+export class CanaryWorld {
+  readonly world: World;
+  #traffic: Traffic;
+
+  constructor(world: World) {
+    this.world = world;
+    this.#traffic = this.#newTraffic();
+  }
+
+  /** The canary's part of the production route. */
+  get split(): EdgeCanary | undefined {
+    return this.world.machine.edge.routes.get(HOST)?.canary;
+  }
+
+  get live(): string | undefined {
+    return this.world.machine.edge.routes.get(HOST)?.deployment;
+  }
+
+  get canaries(): Canaries {
+    return new Canaries(this.world.core);
+  }
+
+  /** Deploys a version without a canary, and enables the canary for the following deployments. */
+  async deployFirst(): Promise<string> {
+    const id = await this.world.deploy();
+    const { builder } = this.world.machine;
+    builder.settings = { ...builder.settings, canary: { steps: STEPS, limits: {} } };
+    return id;
+  }
+
+  async view(deployment: string): Promise<CanaryView> {
+    const canary = (await this.world.views.deployment(deployment))?.canary;
+    assert.ok(canary, `${deployment} has no canary`);
+    return canary;
+  }
+
+  /** Returns the samples that the edge proxy would report for the current route. */
+  samples({ requests = 500, errors = {} }: Load = {}): readonly TrafficSample[] {
+    const { split, live = "" } = this;
+    if (split === undefined) return [];
+    return Object.keys(split.percent).flatMap((region) =>
+      [live, split.deployment].map((deployment) => {
+        const sample = {
+          environment: "",
+          at: 0,
+          canary: { step: split.step, region, deployment },
+          ...emptyCounts(),
+        };
+        const failures = deployment === live ? 0 : (errors[region] ?? 0);
+        for (let index = 0; index < requests; index++) countRequest(sample, index < failures ? 500 : 200, 20);
+        return sample;
+      }),
+    );
+  }
+
+  async report(samples: readonly TrafficSample[]): Promise<void> {
+    this.world.machine.edge.samples.push(...samples);
+    await this.#traffic.measureCanaries();
+  }
+
+  /** Reports traffic and then advances the clock by ten seconds, `times` times. A step of `STEPS` needs three rounds. */
+  async serve(times: number, load?: Load): Promise<void> {
+    for (let round = 0; round < times; round++) {
+      await this.report(this.samples(load));
+      await this.world.advance("10s");
+    }
+  }
+
+  /** Simulates a crash that also loses Slipway's memory. */
+  async crash(): Promise<void> {
+    await this.world.restart();
+    this.#traffic = this.#newTraffic();
+    await this.world.machine.desired.apply();
+  }
+
+  #newTraffic(): Traffic {
+    return new Traffic(this.world.machine, new TrafficHistory(undefined, assert.fail));
+  }
+}

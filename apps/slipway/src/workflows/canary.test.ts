@@ -1,0 +1,299 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { copyRows } from "../database/copy-rows.ts";
+import { CanaryWorld } from "../testing/canary-world.ts";
+import { World } from "../testing/world.ts";
+
+const ADA = { actor: "ada" };
+const BAD = { errors: { fra: 50 } };
+
+/** Starts a rollout that is at its first step. */
+async function open(settings = {}) {
+  const world = await World.open();
+  world.machine.builder.settings = settings;
+  const own = new CanaryWorld(world);
+  const live = await own.deployFirst();
+  const next = await world.deploy();
+  const [fra] = world.machine.regions;
+  return { world, own, live, next, fra, [Symbol.asyncDispose]: () => world[Symbol.asyncDispose]() };
+}
+
+describe("a canary rollout", () => {
+  it("goes through its steps region by region, and starts workers only when it is live", async () => {
+    await using world = await World.open();
+    const own = new CanaryWorld(world);
+    const [fra] = world.machine.regions;
+    world.machine.builder.settings = { regions: ["iad", "fra"] };
+    const live = await own.deployFirst();
+    world.machine.builder.workers = [{ name: "mail", start: "node mail.js", count: 1 }];
+    world.machine.builder.release = "migrate";
+    const next = await world.deploy();
+    const iad = world.machine.regions[1];
+    for (const percent of [{ iad: 5 }, { iad: 50 }, { iad: 50, fra: 5 }, { iad: 50, fra: 50 }]) {
+      assert.deepEqual([own.live, own.split?.deployment, own.split?.percent], [live, next, percent]);
+      assert.deepEqual([iad.workers, iad.releases], [[], [`${next}: migrate`]]);
+      assert.deepEqual((await world.production()).canary?.percent, percent);
+      await own.serve(3);
+    }
+    assert.deepEqual(
+      [own.live, own.split, fra.running, iad.workers],
+      [next, undefined, [next], [`${next} mail`]],
+    );
+    const { state, steps } = await own.view(next);
+    assert.equal(state, "passed");
+    assert.deepEqual(
+      steps.map(({ status, evidence }) => [status, evidence.at(-1)?.canary.requests]),
+      Array.from({ length: 4 }, () => ["passed", 1_500]),
+    );
+  });
+
+  it("rolls back at once, keeps the evidence, and stops the canary only after it has drained", async () => {
+    await using test = await open();
+    const { world, own, live, next, fra } = test;
+    const request = Promise.withResolvers<void>();
+    world.machine.edge.requests.set(next, request.promise);
+    await own.report(own.samples(BAD));
+    assert.equal(own.split, undefined);
+    await world.advance("10s");
+    assert.deepEqual(fra.running, [live, next]);
+    request.resolve();
+    await world.advance("1s");
+    const { status, failure, canary } = await world.views.deployment(next);
+    assert.deepEqual([status, failure.code, canary.state], ["failed", "canary_failed", "rolled-back"]);
+    assert.match(failure.message, /unhealthy in fra at 5%.*50 of 500 requests/);
+    assert.deepEqual([own.live, fra.running, (await world.production()).held], [live, [live], undefined]);
+    await using copy = await World.open();
+    await copyRows(world.machine.database.read, copy.machine.database.read);
+    assert.equal((await copy.views.deployment(next)).canary.steps[0].evidence[0].canary.serverErrors, 50);
+  });
+
+  it("keeps comparing a region that has completed its steps", async () => {
+    await using test = await open({ regions: ["fra", "iad"] });
+    await test.own.serve(6);
+    assert.deepEqual(test.own.split?.percent, { fra: 50, iad: 5 });
+    await test.own.serve(1, BAD);
+    assert.match((await test.own.view(test.next)).summary, /unhealthy in fra at 50%/);
+  });
+
+  it("counts a late sample for its own step, where it can still cause a rollback", async () => {
+    await using test = await open();
+    const { own, next } = test;
+    const [late, bad] = [own.samples(), own.samples({ errors: { fra: 300 } })];
+    await own.serve(3);
+    await own.report(late);
+    const counted = async () =>
+      (await own.view(next)).steps.map(({ evidence }) => evidence[0]?.canary.requests);
+    assert.deepEqual(await counted(), [2_000, undefined]);
+    await own.report(bad);
+    assert.equal((await own.view(next)).state, "rolled-back");
+  });
+
+  it("waits and says why if there is not enough data, and continues when there is", async () => {
+    await using test = await open();
+    const { world, own, next } = test;
+    await world.advance("1h");
+    assert.equal((await own.view(next)).state, "waiting");
+    assert.match((await own.view(next)).summary, /No requests have been measured/);
+    await own.serve(5, { requests: 2 });
+    assert.match((await own.view(next)).summary, /^Not enough data\. The canary has received 10 of the 100/);
+    assert.deepEqual(own.split?.percent, { fra: 5 });
+    await own.serve(1);
+    assert.deepEqual(own.split?.percent, { fra: 50 });
+  });
+
+  it("does not count time in which the canary received no requests, or in which Slipway was down", async () => {
+    await using test = await open();
+    const { world, own, next, live } = test;
+    await own.serve(1);
+    for (let round = 0; round < 5; round++) {
+      await own.report(own.samples().filter(({ canary }) => canary.deployment === live));
+      await world.advance("10s");
+    }
+    const first = async () => (await own.view(next)).steps[0];
+    assert.deepEqual([(await first()).measuredMs, (await first()).evidence[0].verdict], [0, "healthy"]);
+    assert.match((await own.view(next)).summary, /has not received requests recently/);
+    await own.serve(1);
+    assert.equal((await first()).measuredMs, 10_000);
+    await own.crash();
+    await own.serve(1);
+    assert.deepEqual([(await first()).measuredMs, own.split?.percent], [10_000, { fra: 5 }]);
+  });
+
+  it("is skipped with a reason if there is nothing to compare, or on request", async () => {
+    await using world = await World.open();
+    const own = new CanaryWorld(world);
+    const skipped = async (reason, wanted) => {
+      const id = await world.deploy(wanted);
+      const { isLive, canary } = await world.views.deployment(id);
+      assert.deepEqual([isLive, canary.state], [true, "skipped"]);
+      assert.match(canary.summary, reason);
+    };
+    world.machine.builder.settings = { canary: { steps: [{ percent: 5, durationMs: 1_000 }], limits: {} } };
+    await skipped(/no version is live/);
+    await skipped(/ada requested it/, { skipCanary: true });
+    await skipped(/preview/, { environment: "next" });
+    await skipped(/preview/, { environment: "next" });
+    await world.environments.stop((await world.production()).id, "ada");
+    await skipped(/not running/);
+    assert.equal(own.split, undefined);
+  });
+
+  it("fails before the release command if the versions cannot run concurrently or share no region", async () => {
+    await using world = await World.open();
+    const own = new CanaryWorld(world);
+    const { builder, regions } = world.machine;
+    const live = await own.deployFirst();
+    builder.release = "migrate";
+    const rejected = async (reason) => {
+      const { failure } = await world.views.deployment(await world.deploy());
+      assert.equal(failure.code, "canary_unavailable");
+      assert.match(failure.message, reason);
+      assert.deepEqual([own.live, regions.flatMap(({ releases }) => releases)], [live, []]);
+    };
+    regions[0].keeping.add(live);
+    await rejected(/persistent files/);
+    builder.settings = { ...builder.settings, keepsFiles: false, regions: ["iad"] };
+    await rejected(/none of the regions/);
+    builder.settings = { ...builder.settings, regions: ["iad", "fra"] };
+    const { steps } = await own.view(await world.deploy());
+    assert.deepEqual(
+      steps.map(({ region }) => region),
+      ["fra", "fra"],
+    );
+  });
+
+  it("is not skipped because a command is running on the live version", async () => {
+    await using world = await World.open();
+    const own = new CanaryWorld(world);
+    const command = await world.machine.regions[0].startCommand(await own.deployFirst());
+    const next = await world.deploy();
+    assert.equal(own.split?.deployment, next);
+    command.stop();
+  });
+});
+
+describe("a user's action on a rollout", () => {
+  it("pauses and resumes, and an unhealthy canary is rolled back even while paused", async () => {
+    await using test = await open();
+    const { own, next } = test;
+    assert.equal((await own.canaries.act("pause", next, ADA)).outcome, "changed");
+    assert.equal((await own.canaries.act("pause", next, ADA)).outcome, "unchanged");
+    await own.serve(5);
+    assert.deepEqual([(await own.view(next)).state, own.split?.percent], ["paused", { fra: 5 }]);
+    await own.canaries.act("resume", next, ADA);
+    await test.world.advance("1s");
+    assert.deepEqual(own.split?.percent, { fra: 50 });
+    await own.canaries.act("pause", next, ADA);
+    await own.serve(1, BAD);
+    await assert.rejects(own.canaries.act("promote", next, ADA), /not running.*rolled back/);
+    assert.equal(await test.world.statusOf(next), "failed");
+  });
+
+  it("promotes, and reports success only once the deployment is live", async () => {
+    await using test = await open();
+    const { world, own, next, live } = test;
+    await assert.rejects(world.environments.promote(next, ADA), /slipway canary promote/);
+    await assert.rejects(own.canaries.act("promote", live, ADA), /has no canary rollout/);
+    const { canary } = await own.canaries.act("promote", next, ADA);
+    assert.deepEqual([canary.state, own.live, own.split], ["promoted", next, undefined]);
+    await assert.rejects(own.canaries.act("abort", next, ADA), /not running/);
+    await world.environments.rollBack((await world.production()).id, ADA);
+    await assert.rejects(own.canaries.act("promote", next, ADA), /is not live/);
+  });
+
+  for (const action of ["abort", "cancel"]) {
+    it(`takes the traffic at once on ${action}, and drains the canary`, async () => {
+      await using test = await open();
+      const { world, own, next, live, fra } = test;
+      const request = Promise.withResolvers<void>();
+      world.machine.edge.requests.set(next, request.promise);
+      await (action === "abort"
+        ? own.canaries.act("abort", next, ADA)
+        : world.deployments.cancel(next, "ada"));
+      assert.equal(own.split, undefined);
+      await world.advance("10s");
+      assert.deepEqual(fra.running, [live, next]);
+      if (action === "abort") request.resolve();
+      else await world.deployments.cancel(next, "ada");
+      await world.advance("1s");
+      assert.deepEqual([await world.statusOf(next), (await own.view(next)).state], ["cancelled", "aborted"]);
+      assert.deepEqual([own.live, fra.running], [live, [live]]);
+    });
+  }
+});
+
+describe("a rollout and other requests", () => {
+  it("is held by a rollback, which is never a canary", async () => {
+    await using test = await open();
+    const { world, own, live, fra } = test;
+    await own.serve(6);
+    const third = await world.deploy();
+    await world.environments.rollBack((await world.production()).id, ADA);
+    assert.deepEqual([own.live, own.split], [live, undefined]);
+    await world.advance("10s");
+    assert.deepEqual(
+      [await world.statusOf(third), (await own.view(third)).state],
+      ["stopped", "interrupted"],
+    );
+    assert.deepEqual(fra.running, [live]);
+    await world.environments.rollBack((await world.production()).id, { ...ADA, to: test.next });
+    await world.environments.promote(third, ADA);
+    assert.deepEqual([own.live, own.split], [third, undefined]);
+  });
+
+  it("does not block a stop or a deletion", async () => {
+    for (const action of ["stop", "delete"]) {
+      await using test = await open();
+      const { world, own, next, fra } = test;
+      if (action === "stop") await world.environments.stop((await world.production()).id, "ada");
+      else await world.deletions.delete("shop", "ada");
+      await world.advance("10s");
+      assert.deepEqual(
+        [own.split, fra.running, (await own.view(next)).state],
+        [undefined, [], "interrupted"],
+      );
+      assert.equal(await world.statusOf(next), action === "stop" ? "stopped" : "cancelled");
+    }
+  });
+
+  it("yields to a newer canary, and starts again from its first step if that one is rolled back", async () => {
+    await using test = await open();
+    const { world, own, next, live, fra } = test;
+    await own.serve(3);
+    await own.canaries.act("pause", next, ADA);
+    const stale = own.samples(BAD);
+    const newer = await world.deploy();
+    assert.deepEqual([own.split?.deployment, fra.running], [newer, [live, newer]]);
+    await assert.rejects(own.canaries.act("abort", next, ADA), /not running/);
+    await own.serve(1, BAD);
+    await own.report(stale);
+    assert.deepEqual([own.split?.deployment, own.split?.percent], [next, { fra: 5 }]);
+    assert.equal((await own.view(next)).state, "paused");
+  });
+
+  it("is superseded by an urgent deployment", async () => {
+    await using test = await open();
+    const { world, own, next, fra } = test;
+    const urgent = await world.deploy({ skipCanary: true });
+    assert.deepEqual([own.live, own.split, fra.running], [urgent, undefined, [urgent]]);
+    assert.equal(await world.statusOf(next), "superseded");
+  });
+
+  it("does not block an earlier rollback, and is then compared with the version of that rollback", async () => {
+    await using test = await open();
+    const { world, own, live, fra } = test;
+    await own.serve(6);
+    fra.slow.add(live);
+    const rollback = world.environments.rollBack((await world.production()).id, ADA);
+    await world.advance("1s");
+    const third = await world.deploy();
+    await own.serve(3);
+    fra.slow.clear();
+    fra.changed();
+    await world.advance("10s");
+    assert.equal(own.live, live);
+    assert.equal((await rollback).outcome, "switch");
+    assert.deepEqual([(await own.view(third)).baseline, own.split?.percent], [live, { fra: 5 }]);
+  });
+});
