@@ -6,6 +6,7 @@ import { installedVersion } from "../platform/installation.ts";
 import type { Caller } from "./caller.ts";
 import { CommandContext, type SharedOptions } from "./command-context.ts";
 import { addBackup } from "./commands/backup.ts";
+import { addCanary } from "./commands/canary.ts";
 import { addDemo } from "./commands/demo.ts";
 import { addDeploy } from "./commands/deploy.ts";
 import { addDoctor } from "./commands/doctor.ts";
@@ -95,6 +96,7 @@ export function createProgram(
   program.commandsGroup("Deploy:");
   addDeploy(program, run);
   addSwitches(program, run);
+  addCanary(program, run);
   addRun(program, run);
   program.commandsGroup("Inspect:");
   addLook(program, run);

@@ -1,4 +1,5 @@
 import { PRODUCTION } from "../model/production.ts";
+import type { CanaryView } from "../operations/canary-view.ts";
 import type { ProjectView } from "../operations/views.ts";
 import { UsageError } from "../platform/config.ts";
 import type { PlaceName } from "../web/api/client.ts";
@@ -11,6 +12,7 @@ export type Target =
       readonly place: Required<PlaceName>;
       readonly live: string | undefined;
       readonly latest?: string | undefined;
+      readonly canary?: CanaryView | undefined;
     }
   | { readonly kind: "deployment"; readonly id: string };
 
@@ -35,6 +37,7 @@ export async function findTarget(
     place: { project: project.name, environment },
     live: found.live,
     latest: found.latest?.id,
+    canary: found.canary,
   };
 }
 

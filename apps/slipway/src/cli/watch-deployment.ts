@@ -41,7 +41,7 @@ export async function watchDeployment(
 ): Promise<ExitCode> {
   const { terminal } = context.caller;
   const isShown = context.options.json !== true;
-  const view = new ProgressView({ ...terminal, now: () => Date.now() });
+  const view = new ProgressView({ ...terminal, words: context.words, now: () => Date.now() });
   const stop = new AbortController();
   const { signal } = stop;
   if (isShown) view.print(deploymentTitle(begun, "deploying", terminal.style));

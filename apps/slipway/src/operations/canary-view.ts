@@ -1,7 +1,5 @@
 /** A canary rollout, as the API reports it. */
 
-import { formatDuration } from "@holdfast/sdk";
-
 import {
   evidenceOf,
   parseCanary,
@@ -100,8 +98,7 @@ function stateOf(canary: Canary, now: number): Pick<CanaryView, "state" | "summa
   if (pausedBy !== undefined) return { state: "paused", summary: `Paused by ${pausedBy}. ${share}` };
   const lack = step.isOverdue === true ? lackOf(step, now) : undefined;
   if (lack !== undefined) return { state: "waiting", summary: `Not enough data. ${lack} ${share}` };
-  const measured = formatDuration(Math.floor(step.measuredMs / 1_000) * 1_000, 2);
-  return { state, summary: `${share} Measured: ${measured} of ${formatDuration(step.durationMs)}.` };
+  return { state, summary: share };
 }
 
 /** Explains why an overdue step is not complete. Returns undefined if it only needs more time. */

@@ -4,7 +4,9 @@ import type { DeploymentAction } from "../model/gate.ts";
 import { troubleWords } from "../model/instance-trouble.ts";
 import { PRODUCTION } from "../model/production.ts";
 import { workerLabel } from "../model/workers.ts";
+import type { CanaryView } from "../operations/canary-view.ts";
 import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
+import { canaryLines } from "./canary-report.ts";
 import { formatElapsed, formatWhen } from "./elapsed.ts";
 import { activeSteps } from "./progress-view.ts";
 import { commandText, shownMessage, sourceText, workersText, type CallingWords } from "./report.ts";
@@ -29,21 +31,25 @@ export interface DeploymentFacts {
   readonly now: number;
   /** The public URL of the deployment's environment. */
   readonly url: string;
+  /** The rollout of another deployment that shares the traffic with this one. */
+  readonly rollout?: CanaryView | undefined;
 }
 
 /** Describes a deployment: its steps, why it has not finished, and the available actions. */
 export function describeDeployment(
   detail: DeploymentDetail,
-  { words, now, url }: DeploymentFacts,
+  { words, now, url, rollout }: DeploymentFacts,
   style: Style,
 ): string {
   const { bold, dim } = style;
-  const { id, number, project, environment, failure, actor, trigger, createdAt } = detail;
+  const { id, number, project, environment, failure, actor, trigger, createdAt, canary } = detail;
   const blocker = releaseBlocker(detail);
   const fields: readonly (readonly [string, string | undefined])[] = [
     ["status", statusText(detail, now)],
     ["reason", failure && [failure.message, failure.hint].join(failure.message.includes("\n") ? "\n" : " ")],
     ...(detail.notes ?? []).map((note) => ["note", note] as const),
+    ["canary", failure === undefined ? canary?.summary : undefined],
+    ["rollout", rollout && `${rollout.deployment}: ${rollout.summary}`],
     ["address", detail.isLive ? url : undefined],
     ["workers", detail.workers === undefined ? undefined : workersText(detail)],
     ["source", sourceText(detail.source)],
@@ -58,11 +64,16 @@ export function describeDeployment(
     ),
     ...(failure?.lines ?? []).map((line) => `  ${" ".repeat(NAME_WIDTH)}  ${dim("│")} ${shownLine(line)}`),
     ...stepLines(detail, now, style),
+    ...(canary === undefined || canary.steps.length === 0 ? [] : ["", ...canaryLines(canary, style)]),
     ...instanceLines(detail, now, style),
     "",
     ...(blocker === undefined
       ? []
       : [`  ${dim("cancel blocker".padEnd(NAME_WIDTH))}  ${commandText(words, `cancel ${blocker}`)}`]),
+    ...(canary?.actions ?? []).map(
+      (action) =>
+        `  ${dim(`${action} canary`.padEnd(NAME_WIDTH))}  ${commandText(words, `canary ${action} ${id}`)}`,
+    ),
     ...detail.actions.map((action) => {
       const [what, command] = ACTIONS[action](detail);
       return `  ${dim(what.padEnd(NAME_WIDTH))}  ${commandText(words, command)}`;

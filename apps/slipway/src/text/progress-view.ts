@@ -7,9 +7,10 @@ import { shownLine } from "@holdfast/ui/text";
 
 import { openSteps, pendingWorkers } from "../operations/follow.ts";
 import type { DeploymentDetail, StepView } from "../operations/views.ts";
+import { canaryProgress } from "./canary-report.ts";
 import { formatElapsed } from "./elapsed.ts";
 import { controlSequence } from "./printable.ts";
-import { shownMessage } from "./report.ts";
+import { commandText, shownMessage, type CallingWords } from "./report.ts";
 import type { Style } from "./style.ts";
 import { waitingReason } from "./waiting.ts";
 
@@ -33,6 +34,8 @@ export interface ProgressViewOptions {
   readonly screen: Screen;
   readonly style: Style;
   readonly now: () => number;
+  /** How to invoke the CLI in suggested commands. Default: "slipway". */
+  readonly words?: CallingWords;
 }
 
 /** The display state of one deployment. */
@@ -44,6 +47,8 @@ interface Shown {
   /** When the current wait started. */
   since: number;
   hasSaid: boolean;
+  /** True while the canary rollout waits for data, once that has been printed. */
+  isCanaryWaiting?: boolean;
 }
 
 export class ProgressView {
@@ -102,11 +107,12 @@ export class ProgressView {
       const remark = (step.endedAt ?? 0) < resumedAt ? "(before the restart)" : "";
       this.print(`${this.#ended(step, remark)}${whose}`);
     }
+    this.#offerDecision(shown, detail);
     shown.active = activeSteps(detail);
     this.#wait(
       shown,
       shown.active.length > 0
-        ? detail.notes && shownLine(detail.notes.join(" "))
+        ? (canaryProgress(detail.canary) ?? (detail.notes && shownLine(detail.notes.join(" "))))
         : (workerWait(detail) ?? waitingReason(detail, this.#options.now())),
       whose,
     );
@@ -155,6 +161,18 @@ export class ProgressView {
       return;
     shown.hasSaid = true;
     this.print(`  · ${waiting}${whose}`);
+  }
+
+  /** Prints why a rollout is waiting, and the commands that end the wait. */
+  #offerDecision(shown: Shown, { id, canary }: DeploymentDetail): void {
+    const { words = { program: "slipway", flags: "" } } = this.#options;
+    const isWaiting = canary?.state === "waiting";
+    if (isWaiting && shown.isCanaryWaiting !== true) {
+      this.print(`  · ${shownLine(canary.summary)}`);
+      this.print(`    to make it live   ${commandText(words, `canary promote ${id}`)}`);
+      this.print(`    to abort it       ${commandText(words, `canary abort ${id}`)}`);
+    }
+    shown.isCanaryWaiting = isWaiting;
   }
 
   #breakSilence({ active, waiting, since }: Shown, whose: string): void {

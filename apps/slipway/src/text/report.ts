@@ -6,6 +6,7 @@ import { describeFailure } from "../model/failure.ts";
 import { shortImage } from "../model/image-name.ts";
 import { PRODUCTION } from "../model/production.ts";
 import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
+import { canaryLines } from "./canary-report.ts";
 import { formatElapsed } from "./elapsed.ts";
 import type { Style } from "./style.ts";
 
@@ -72,6 +73,7 @@ export function endReport(detail: DeploymentDetail, facts: EndFacts, style: Styl
   if (status !== "failed") return `${red("✗")} ${ending}: ${shownMessage(message)}`;
   return [
     `${red("✗")} ${ending}: ${shownMessage(message)}`,
+    ...(failure?.code === "canary_failed" ? canaryLines(detail.canary, style) : []),
     ...logLines(withoutAbove(lines, facts.above), style),
     ...(hint === "" ? [] : [`    ${hint}`]),
     ...(facts.logs === undefined ? [] : [`    ${dim("logs")}    ${facts.logs}`]),

@@ -9,6 +9,7 @@ import { SlipwayError, type SlipwayClient } from "../../web/api/client.ts";
 import type { CommandContext } from "../command-context.ts";
 import type { Runner } from "../runner.ts";
 import { answerBegun, watchDeployment } from "../watch-deployment.ts";
+import { SKIP_CANARY } from "./canary.ts";
 
 const ASK_AGAIN_MS = 500;
 
@@ -16,6 +17,7 @@ interface DeployOptions {
   readonly project?: string;
   readonly env?: string;
   readonly image?: string;
+  readonly skipCanary?: boolean;
   readonly detach?: boolean;
 }
 
@@ -33,6 +35,7 @@ export function addDeploy(program: Command, run: Runner): void {
       "--image <name>",
       "deploy this image, by digest or tag; only settings are read from the directory",
     )
+    .option(...SKIP_CANARY)
     .option("--detach", "do not wait for the deployment to finish")
     .action(
       run(async (context, folder: string, options: DeployOptions) => {
@@ -45,12 +48,13 @@ export function addDeploy(program: Command, run: Runner): void {
 async function begin(
   context: CommandContext,
   directory: string,
-  { project, env: environment, image }: DeployOptions,
+  { project, env: environment, image, skipCanary }: DeployOptions,
 ): Promise<DeploymentDetail> {
   const { client, isHere } = context.slipway;
   const place = {
     ...(project === undefined ? {} : { project }),
     ...(environment === undefined ? {} : { environment }),
+    ...(skipCanary === undefined ? {} : { skipCanary }),
     key: randomUUID(),
   };
   if (image !== undefined) {

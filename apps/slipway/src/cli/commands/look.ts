@@ -8,6 +8,7 @@ import { UNDER_WAY } from "../../model/deployment-status.ts";
 import { troubleWords } from "../../model/instance-trouble.ts";
 import type { DeploymentView, ProjectView } from "../../operations/views.ts";
 import { reportBackups } from "../../text/backup-report.ts";
+import { canaryProgress } from "../../text/canary-report.ts";
 import { certificateProblems } from "../../text/certificate-words.ts";
 import { describeDeployment, liveText } from "../../text/deployment-report.ts";
 import { formatWhen } from "../../text/elapsed.ts";
@@ -110,6 +111,11 @@ async function showAll(context: CommandContext): Promise<void> {
   if (notes.size > 0)
     context.print(`\nRegions\n${[...notes].map((note) => `  ${shownLine(note)}`).join("\n")}`);
   const open = await client.deployments({ status: UNDER_WAY });
+  const canaries = open.flatMap(({ id, canary }) => {
+    const progress = canaryProgress(canary);
+    return progress === undefined ? [] : [`  ${id}: ${progress}`];
+  });
+  if (canaries.length > 0) context.print(`\nCanaries\n${canaries.join("\n")}`);
   if (open.length > 0) context.print(`\nIn flight\n${deploymentTable(context, open)}`);
 }
 
@@ -138,7 +144,12 @@ async function showOne(context: CommandContext, word: string, env: string | unde
   }
   const detail = await context.client.deployment(id);
   const url = await addressOfPlace(context, detail);
-  const facts = { words: context.words, now: Date.now(), url };
+  const facts = {
+    words: context.words,
+    now: Date.now(),
+    url,
+    rollout: target.kind === "environment" ? target.canary : undefined,
+  };
   context.answer({ ...detail, url }, () => describeDeployment(detail, facts, context.caller.terminal.style));
   return ExitCode.ok;
 }

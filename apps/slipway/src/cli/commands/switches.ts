@@ -12,6 +12,7 @@ import { ExitCode } from "../exit-code.ts";
 import type { Runner } from "../runner.ts";
 import { findPlace, findTarget, sayWhatComesFirst } from "../target.ts";
 import { answerBegun, watchDeployment } from "../watch-deployment.ts";
+import { SKIP_CANARY } from "./canary.ts";
 
 interface PlaceOptions {
   readonly env?: string;
@@ -61,15 +62,20 @@ export function addSwitches(program: Command, run: Runner): void {
       "deployment ID, or a project name for its live deployment (or newest, if none is live)",
     )
     .option(...ENV)
+    .option(...SKIP_CANARY)
     .option("--detach", "do not wait for the deployment to finish")
     .description("Redeploy the source of an earlier deployment with the current variables.")
     .action(
       run(
-        async (context, word: string | undefined, options: PlaceOptions & { readonly detach?: boolean }) => {
+        async (
+          context,
+          word: string | undefined,
+          options: PlaceOptions & { readonly detach?: boolean; readonly skipCanary?: true },
+        ) => {
           const target = await findTarget(context, word, options.env);
           const earlier = target.kind === "deployment" ? target.id : (target.live ?? target.latest);
           if (earlier === undefined) throw new UsageError("The environment has no deployments yet.");
-          const begun = await context.client.redeploy(earlier);
+          const begun = await context.client.redeploy(earlier, options.skipCanary && { skipCanary: true });
           return options.detach === true ? answerBegun(context, begun) : watchDeployment(context, begun);
         },
       ),

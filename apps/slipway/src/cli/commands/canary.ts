@@ -1,0 +1,42 @@
+import { shownLine } from "@holdfast/ui/text";
+import type { Command } from "commander";
+
+import type { CanaryResult } from "../../operations/canaries.ts";
+import type { CanaryAction } from "../../operations/canary-view.ts";
+import type { Runner } from "../runner.ts";
+
+export const SKIP_CANARY = ["--skip-canary", "switch all traffic at once, without a canary rollout"] as const;
+
+const DESCRIPTIONS: Readonly<Record<CanaryAction, string>> = {
+  promote: "Skip the remaining steps and make the canary live.",
+  pause: "Keep the canary at its current step. An unhealthy canary is still rolled back.",
+  resume: "Resume a paused rollout.",
+  abort: "Route all traffic back to the live version and cancel the deployment.",
+};
+
+/** Adds the commands that control a rollout. They require a deployment ID, so that they cannot affect a newer rollout. */
+export function addCanary(program: Command, run: Runner): void {
+  const canary = program.command("canary").description("Promote, pause, resume or abort a canary rollout.");
+  for (const action of Object.keys(DESCRIPTIONS) as CanaryAction[]) {
+    canary
+      .command(action)
+      .argument("<deployment>", "deployment ID of the canary")
+      .option("--reason <text>", "reason to record in the audit log")
+      .description(DESCRIPTIONS[action])
+      .action(
+        run(async (context, deployment: string, { reason }: { readonly reason?: string }) => {
+          const result = await context.client.canary(
+            deployment,
+            action,
+            reason === undefined ? {} : { reason },
+          );
+          context.answer(result, () => resultText(action, result));
+        }),
+      );
+  }
+}
+
+function resultText(action: CanaryAction, { outcome, canary }: CanaryResult): string {
+  const summary = `${outcome === "unchanged" ? "Nothing was changed. " : ""}${shownLine(canary.summary)}`;
+  return action === "promote" ? `${summary}\n${canary.deployment} is live.` : summary;
+}
