@@ -44,7 +44,8 @@ function stepText({ percent, region, measuredMs, durationMs }: CanaryStepView): 
 }
 
 function versionText({ requests, serverErrorPercent, clientErrorPercent, latency }: VersionEvidence): string {
-  if (latency === undefined) return "no requests";
+  if (requests === 0) return "no requests";
   const errors = `${serverErrorPercent}% server errors, ${clientErrorPercent}% client errors`;
-  return `${requests} requests, ${errors}, p50 ${latency.p50} ms, p99 ${latency.p99} ms`;
+  const times = latency === undefined ? "" : `, p50 ${latency.p50} ms, p99 ${latency.p99} ms`;
+  return `${requests} requests, ${errors}${times}`;
 }

@@ -105,19 +105,20 @@ describe("a canary rollout", () => {
   it("does not count time in which the canary received no requests, or in which Slipway was down", async () => {
     await using test = await open();
     const { world, own, next, live } = test;
-    await own.serve(1);
+    await own.serve(2);
     for (let round = 0; round < 5; round++) {
       await own.report(own.samples().filter(({ canary }) => canary.deployment === live));
       await world.advance("10s");
     }
     const first = async () => (await own.view(next)).steps[0];
-    assert.deepEqual([(await first()).measuredMs, (await first()).evidence[0].verdict], [0, "healthy"]);
+    assert.deepEqual([(await first()).measuredMs, (await first()).evidence[0].verdict], [10_000, "healthy"]);
     assert.match((await own.view(next)).summary, /has not received requests recently/);
-    await own.serve(1);
-    assert.equal((await first()).measuredMs, 10_000);
     await own.crash();
     await own.serve(1);
     assert.deepEqual([(await first()).measuredMs, own.split?.percent], [10_000, { fra: 5 }]);
+    await world.advance("5m");
+    await own.serve(1);
+    assert.deepEqual([(await first()).measuredMs, own.split?.percent], [20_000, { fra: 50 }]);
   });
 
   it("is skipped with a reason if there is nothing to compare, or on request", async () => {
