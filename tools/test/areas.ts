@@ -116,7 +116,7 @@ export const AREAS: readonly Area[] = [
   },
   {
     name: "slipway",
-    minutes: 8,
+    minutes: 11,
     paths: ["apps/slipway/", "packages/ui/"],
     dependsOn: [`${SERVER}embedded/`],
   },

@@ -1,0 +1,144 @@
+// Canary releases with real processes and the real edge proxy. A slow machine only makes the steps last longer, because a
+// step ends only when it has enough data.
+
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { Agent, get } from "node:http";
+import { it } from "node:test";
+import { promisify } from "node:util";
+
+import { TemporaryDirectory, until } from "@holdfast/testkit";
+
+import { controlOf, startLive, TestData } from "../testing/slipway-process.ts";
+import { SlipwayClient } from "../web/api/client.ts";
+
+const RELEASES = 20;
+const PATIENCE = { msMax: 600_000, pauseMs: 100 };
+const STEPS = [
+  { percent: 5, duration: "1s" },
+  { percent: 50, duration: "1s" },
+];
+
+/** Returns a server that waits for the milliseconds in the path, and fails every `failsEvery`th of those requests. */
+function server({ failsEvery = 200, slowdown = 1 } = {}): string {
+  return `
+    let count = 0;
+    require("node:http").createServer((request, response) => {
+      const ms = Number(request.url.slice(1)) || 0;
+      if (ms > 0 && ++count % ${failsEvery} === ${failsEvery / 2}) response.statusCode = 500;
+      setTimeout(() => response.end(process.env.DEPLOYMENT), ms * ${slowdown});
+    }).listen(process.env.PORT, process.env.HOST);`;
+}
+
+/** Clients that each send one request after another. They count the responses of each deployment. */
+function startLoad(port: number, clients: number, ms: number) {
+  const agent = new Agent({ keepAlive: true });
+  const served = new Map<string, number>();
+  const failures: string[] = [];
+  let isStopped = false;
+  const send = async () => {
+    const response = await new Promise((resolve, reject) => {
+      const headers = { host: "shop.localhost" };
+      get({ host: "127.0.0.1", port, path: `/${ms}`, headers, agent }, resolve).on("error", reject);
+    });
+    const body = (await response.toArray()).join("");
+    if (/^shop-\w+$/.test(body)) served.set(body, (served.get(body) ?? 0) + 1);
+    else failures.push(`${response.statusCode} ${body}`);
+  };
+  const loops = Array.from({ length: clients }, async () => {
+    while (!isStopped) await send().catch((error) => failures.push(String(error)));
+  });
+  const stop = async () => {
+    isStopped = true;
+    await Promise.all(loops);
+    agent.destroy();
+  };
+  return { served: (id) => served.get(id) ?? 0, failures, [Symbol.asyncDispose]: stop };
+}
+
+async function open(data: TestData) {
+  const folder = new TemporaryDirectory();
+  const settings = { name: "shop", start: "node server.cjs", balance: "request", canary: { steps: STEPS } };
+  writeFileSync(folder.file("slipway.json"), JSON.stringify(settings));
+  const write = (options?) => writeFileSync(folder.file("server.cjs"), server(options));
+  write();
+  const client = () => new SlipwayClient({ url: controlOf(data) });
+  const when = async (id, condition) => {
+    let detail;
+    await until(
+      async () => condition((detail = await client().deployment(id))),
+      () => JSON.stringify(detail),
+      PATIENCE,
+    );
+    return detail;
+  };
+  const ended = (id) => when(id, ({ endedAt }) => endedAt !== undefined);
+  return { folder, write, client, when, ended, ...(await startLive(data, folder.path)) };
+}
+
+it("rolls back 10% failures and tripled latency during the first step", async () => {
+  await using data = new TestData();
+  const { folder, write, client, ended, port } = await open(data);
+  const [live] = data.deployments();
+  // The latency is long enough to dominate the scheduling delays of a busy machine.
+  await using load = startLoad(port, 100, 400);
+  const assertRolledBack = async (reason) => {
+    const { status, failure, canary } = await ended(data.deployments().at(-1));
+    assert.deepEqual([status, failure?.code], ["failed", "canary_failed"]);
+    assert.match(failure.message, reason);
+    assert.deepEqual(
+      canary.steps.map((step) => step.status),
+      ["ended", "pending"],
+    );
+    assert.equal((await client().deployment(live)).isLive, true);
+  };
+
+  write({ failsEvery: 10 });
+  const git = (...words) =>
+    promisify(execFile)("git", ["-c", "user.name=Test", "-c", "user.email=test@example.com", ...words], {
+      cwd: folder.path,
+    });
+  await git("init", "--initial-branch=main");
+  await git("add", ".");
+  await git("commit", "--message=Fail");
+  await assert.rejects(git("push", `${controlOf(data)}/git/shop`, "main"), {
+    code: 1,
+    stderr: /The canary was rolled back[^]*canary +\d+ requests, [\d.]+% server errors/,
+  });
+  await assertRolledBack(/server errors/);
+
+  write({ slowdown: 3 });
+  await client().deploy({ directory: folder.path });
+  await assertRolledBack(/took more than/);
+  assert.deepEqual(load.failures, []);
+});
+
+it(`completes ${RELEASES} healthy releases, although Slipway is killed during two of them`, async (test) => {
+  await using data = new TestData();
+  const { folder, client, when, ended, port, ...first } = await open(data);
+  let { slipway } = first;
+  await using load = startLoad(port, 200, 100);
+  for (let release = 0; release < RELEASES; release++) {
+    const { id } = await client().deploy({ directory: folder.path });
+    if (release < STEPS.length) {
+      const before = await when(id, ({ canary }) => canary?.steps[release]?.evidence.length > 0);
+      await slipway.kill();
+      const served = load.served(id);
+      await until(() => load.served(id) > served + 10, "the canary to serve without Slipway", PATIENCE);
+      ({ slipway } = await startLive(data));
+      const { canary } = await ended(id);
+      assert.equal(canary.steps[release].startedAt, before.canary.steps[release].startedAt);
+    }
+    const { isLive, canary } = await ended(id);
+    assert.deepEqual([isLive, canary.state], [true, "passed"], JSON.stringify(canary));
+    const [small, half] = canary.steps.map(({ evidence: [{ canary: own, live }] }) => ({
+      requests: own.requests,
+      share: own.requests / (own.requests + live.requests),
+    }));
+    assert.ok(small.share < 0.1 && Math.abs(half.share - 0.5) < 0.15, JSON.stringify([small, half]));
+    assert.ok(small.requests + half.requests <= load.served(id), "a request was counted twice");
+    test.diagnostic(`${id}: ${small.requests} and ${half.requests} requests`);
+  }
+  assert.deepEqual(load.failures, []);
+});
