@@ -163,6 +163,7 @@ export const AREAS: readonly Area[] = [
       "apps/slipway/demos/kubernetes/",
       "apps/slipway/test-servers/kubernetes",
       "deploy/helm/holdfast/",
+      "deploy/helm/slipway/",
     ],
     dependsOn: [`${SLIPWAY}workflows/`, `${SLIPWAY}images/`],
   },

@@ -1,5 +1,5 @@
 // Tests patches on a real kubelet, deployed with the CLI. Slipway has only the permissions granted in
-// deploy/kubernetes/slipway.yaml.
+// deploy/helm/slipway.
 
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -14,7 +14,7 @@ import { TEAM_MANIFESTS } from "../../src/runtimes/kubernetes/testing/team-manif
 import { REGISTRY_LOGIN } from "../../src/testing/docker-registry.ts";
 import { enterOwnNetwork } from "../../test-servers/own-network.ts";
 import { Stage } from "../stage.ts";
-import { configure, makeNamespace, MANIFEST, missingPrograms } from "./scene.ts";
+import { configure, makeNamespace, missingPrograms } from "./scene.ts";
 
 const skip = missingPrograms().join("; ") || false;
 if (!skip) await enterOwnNetwork();
@@ -44,7 +44,6 @@ describe("a patch in a real cluster", { skip, concurrency: 3 }, () => {
     site = await startCluster();
     stage = new Stage(() => undefined);
     const { cluster, registry } = site;
-    await cluster.kubectl(["apply", "--filename", MANIFEST, "--selector", "slipway=rights"]);
     const places = ["eu", "us"].map((namespace) => ({ cluster, namespace }));
     for (const place of places) await makeNamespace(place);
     await kubectl("eu", "label namespace eu pod-security.kubernetes.io/enforce=restricted");

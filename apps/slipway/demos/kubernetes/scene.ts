@@ -9,13 +9,14 @@ import { CONFIG_FILE } from "../../src/platform/config-file.ts";
 import { conditionOf, type ClusterObject } from "../../src/runtimes/kubernetes/kinds.ts";
 import { kubeconfigOf, KubernetesCluster } from "../../test-servers/kubernetes-cluster.ts";
 import { KubernetesNode, nodeMissing } from "../../test-servers/kubernetes-node.ts";
+import { helm, toolMissing } from "../../test-servers/kubernetes-tools.ts";
 import { OWN_ADDRESS } from "../../test-servers/own-network.ts";
 import { registryMissing, type RegistryServer } from "../../test-servers/registry-server.ts";
 import type { Stage } from "../stage.ts";
 
-export const MANIFEST = join(import.meta.dirname, "../../../../deploy/kubernetes/slipway.yaml");
+export const CHART = join(import.meta.dirname, "../../../../deploy/helm/slipway");
 export const PROJECT = "shop";
-/** The name of the manifest's service account and of its namespace. */
+/** The name of the chart's service account and of its namespace. */
 const ACCOUNT = "slipway";
 const DAY_SECONDS = 86_400;
 
@@ -32,27 +33,28 @@ export function missingPrograms(): readonly string[] {
   return [
     lacks("go", "version", "install Go 1.21 or newer"),
     nodeMissing(),
+    toolMissing("helm"),
     registryMissing(),
     lacks("buildah", "--version", "apt-get install buildah"),
   ].filter((reason) => reason !== undefined);
 }
 
-/** Starts a cluster with one node, and applies the manifest's service account and role. */
+/** Starts a cluster with one node. */
 export async function startCluster(
   stage: Stage,
   name: string,
 ): Promise<{ readonly cluster: KubernetesCluster; readonly node: KubernetesNode }> {
   const options = { name, address: OWN_ADDRESS };
   const cluster = await stage.own(() => KubernetesCluster.start(join(stage.folder, name), options));
-  await cluster.kubectl(["apply", "--filename", MANIFEST, "--selector", "slipway=rights"]);
   return { cluster, node: await stage.own(() => KubernetesNode.start(cluster, `${name}-1`)) };
 }
 
-/** Creates the namespace and role binding for a region, as a cluster administrator would. */
+/** Creates a region's namespace with the chart's service account and permissions, but without edge replicas. */
 export async function makeNamespace({ cluster, namespace }: Place): Promise<void> {
-  await cluster.kubectl(["create", "namespace", namespace]);
-  const binding = ["--clusterrole=slipway-region", `--serviceaccount=${ACCOUNT}:${ACCOUNT}`];
-  await cluster.kubectl(["--namespace", namespace, "create", "rolebinding", ACCOUNT, ...binding]);
+  const values = { region: { namespace }, server: { enabled: false }, edge: { enabled: false } };
+  const objects = await helm(["template", ACCOUNT, CHART, `--namespace=${ACCOUNT}`], { values });
+  const home = JSON.stringify({ apiVersion: "v1", kind: "Namespace", metadata: { name: ACCOUNT } });
+  await cluster.kubectl(["apply", "--filename=-"], `---\n${home}\n${objects}`);
 }
 
 /** Configures Slipway with these regions and the registry. Returns the contents of the configuration file. */

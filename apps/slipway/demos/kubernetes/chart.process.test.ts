@@ -1,0 +1,111 @@
+// Renders the Helm chart without a cluster.
+
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+
+import { TemporaryDirectory } from "@holdfast/testkit";
+import { parseAllDocuments } from "yaml";
+
+import { withConfigFile } from "../../src/platform/config-file.ts";
+import { readConfig, SETTINGS } from "../../src/platform/config.ts";
+import { helm, toolMissing } from "../../test-servers/kubernetes-tools.ts";
+import { CHART } from "./scene.ts";
+
+const EDGE = { trustProxies: ["10.0.0.0/8"] };
+
+async function render(values = {}) {
+  const words = ["template", "slipway", CHART, "--namespace=slipway"];
+  const text = await helm(words, { values: { image: "registry.example/slipway:1", ...values } });
+  const objects = parseAllDocuments(text).map((document) => document.toJS());
+  return Object.fromEntries(objects.map((object) => [`${object.kind}/${object.metadata.name}`, object]));
+}
+
+describe("the Helm chart", { skip: toolMissing("helm") }, () => {
+  it("writes a configuration that allows only images and makes this cluster the default region", async () => {
+    const kubernetes = { aa: { kubeconfig: "/etc/slipway-secret/aa", namespace: "apps" } };
+    const config = { kubernetes, backupTo: "s3://backups/slipway", backupEvery: "6h", backupKeep: 28 };
+    const objects = await render({ server: { config } });
+    using folder = new TemporaryDirectory();
+    writeFileSync(folder.file("config.json"), objects["ConfigMap/slipway"].data["config.json"]);
+    const read = readConfig({}, withConfigFile({ config: "config.json" }, {}, folder.path), folder.path);
+    assert.equal(read.applications, "images");
+    assert.deepEqual(read.backups, { to: { address: config.backupTo }, everyMs: 21_600_000, keep: 28 });
+    assert.deepEqual(
+      read.kubernetes.map(({ name, edge }) => [name, edge]),
+      [
+        ["here", "replicated"],
+        ["aa", undefined],
+      ],
+    );
+  });
+
+  it("accepts every server setting that works in a pod", () => {
+    const schema = JSON.parse(readFileSync(join(CHART, "values.schema.json"), "utf8"));
+    const accepted = Object.keys(schema.properties.server.properties.config.properties);
+    const fixed = ["edgePort", "controlPort", "host", "apiHost", "applications", "limitedTokens"];
+    const local = /^(?:acme|container|tlsPort$|certificates$|linger$|regions$)/;
+    const expected = Object.keys(SETTINGS).filter((name) => !fixed.includes(name) && !local.test(name));
+    assert.deepEqual(accepted.toSorted(), expected.toSorted());
+  });
+
+  it("restarts only Slipway when its configuration changes", async () => {
+    const [before, after] = [await render(), await render({ server: { config: { instancesMax: 9 } } })];
+    assert.notDeepEqual(
+      after["StatefulSet/slipway"].spec.template,
+      before["StatefulSet/slipway"].spec.template,
+    );
+    assert.deepEqual(after["Deployment/slipway-edge-here"], before["Deployment/slipway-edge-here"]);
+  });
+
+  it("installs only the edge and the permissions in a remote cluster", async () => {
+    const objects = await render({ server: { enabled: false }, region: { name: "us" } });
+    assert.deepEqual(Object.keys(objects).toSorted(), [
+      "Deployment/slipway-edge-us",
+      "Namespace/apps",
+      "PodDisruptionBudget/slipway-edge-us",
+      "Role/slipway-edge-us",
+      "Role/slipway-region-us",
+      "RoleBinding/slipway-edge-us",
+      "RoleBinding/slipway-region-us",
+      "Service/slipway-edge-us",
+      "Service/slipway-edge-us-grpc",
+      "ServiceAccount/slipway",
+      "ServiceAccount/slipway-edge-us",
+    ]);
+  });
+
+  it("routes only gRPC calls from a Gateway over HTTP/2", async () => {
+    const objects = await render({ edge: EDGE, httpRoute: { parentRefs: [{ name: "public" }] } });
+    const rules = objects["HTTPRoute/slipway-edge-here"].spec.rules.map(({ matches, backendRefs }) => [
+      matches?.[0].headers[0].value,
+      objects[`Service/${backendRefs[0].name}`].spec.ports[0].appProtocol,
+    ]);
+    assert.deepEqual(rules, [
+      ["application/grpc", "kubernetes.io/h2c"],
+      [undefined, undefined],
+    ]);
+  });
+
+  it("rejects misspelled and inconsistent values", async () => {
+    const ingress = { hosts: ["*.apps.example"] };
+    for (const [values, message] of [
+      [{ egde: {} }, /egde/],
+      [{ edge: { replica: 3 } }, /'replica'/],
+      [{ edge: { replicas: 1 } }, /edge\/replicas/],
+      [{ server: { config: { backupTO: "s3://backups" } } }, /backupTO/],
+      [{ server: { config: { applications: "all" } } }, /'applications'/],
+      [
+        { server: { config: { kubernetes: { here: { namespace: "other" } } } } },
+        /must not contain the region/,
+      ],
+      [{ image: "" }, /Set `image`/],
+      [{ region: { namespace: "slipway" } }, /must differ from the release's namespace/],
+      [{ ingress }, /Set `edge.trustProxies`/],
+      [{ ingress, edge: { ...EDGE, enabled: false } }, /Set `edge.enabled`/],
+      [{ httpRoute: { hostnames: ingress.hosts } }, /Set `httpRoute.parentRefs`/],
+    ])
+      await assert.rejects(render(values), message);
+  });
+});

@@ -1,0 +1,18 @@
+{{- /* The rules that involve several values. values.schema.json has the rules for single values. */}}
+{{- if eq .Values.region.namespace .Release.Namespace }}
+{{- fail "`region.namespace` must differ from the release's namespace, so that applications cannot use Slipway's Secrets and service account. Install with --namespace slipway." }}
+{{- end }}
+{{- if hasKey (.Values.server.config.kubernetes | default dict) .Values.region.name }}
+{{- fail (printf "`server.config.kubernetes` must not contain the region %q. Configure that region with the `region` values." .Values.region.name) }}
+{{- end }}
+{{- if and .Values.httpRoute.hostnames (not .Values.httpRoute.parentRefs) }}
+{{- fail "`httpRoute.hostnames` requires a Gateway. Set `httpRoute.parentRefs`." }}
+{{- end }}
+{{- if or .Values.ingress.hosts .Values.ingress.grpcHosts .Values.httpRoute.parentRefs }}
+{{- if not .Values.edge.enabled }}
+{{- fail "`ingress` and `httpRoute` route to the edge replicas. Set `edge.enabled` to true." }}
+{{- end }}
+{{- if not .Values.edge.trustProxies }}
+{{- fail "Set `edge.trustProxies` to the addresses of your ingress controller. Otherwise applications cannot see their clients' addresses." }}
+{{- end }}
+{{- end }}
