@@ -1,13 +1,16 @@
-// A service that reports its version and location. With the argument "migrate", it runs its release command instead.
+// A service that reports its version and location, and echoes the request's body. It forwards a request for /call/NAME to the URL in
+// the variable NAME. With the argument "migrate", it runs its release command instead.
 package main
 
 import (
 	"context"
 	"encoding/json"
+	"io"
 	"log"
 	"net/http"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 )
 
@@ -21,9 +24,19 @@ func main() {
 		return
 	}
 	pod, _ := os.Hostname()
-	answer := map[string]string{"version": string(version), "region": os.Getenv("REGION"), "pod": pod}
 	server := http.Server{Addr: ":" + os.Getenv("PORT")}
-	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { json.NewEncoder(w).Encode(answer) })
+	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		if name, isCall := strings.CutPrefix(r.URL.Path, "/call/"); isCall {
+			call(w, os.Getenv(name), string(body))
+			return
+		}
+		answer := map[string]string{"version": string(version), "region": os.Getenv("REGION"), "pod": pod}
+		if len(body) > 0 {
+			answer["body"] = string(body)
+		}
+		json.NewEncoder(w).Encode(answer)
+	})
 	ending, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	go func() {
 		if err := server.ListenAndServe(); err != http.ErrServerClosed {
@@ -32,4 +45,16 @@ func main() {
 	}()
 	<-ending.Done()
 	server.Shutdown(context.Background())
+}
+
+// call sends a POST request, which Go does not retry, and relays the response.
+func call(w http.ResponseWriter, url, body string) {
+	response, err := http.Post(url, "text/plain", strings.NewReader(body))
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusBadGateway)
+		return
+	}
+	defer response.Body.Close()
+	w.WriteHeader(response.StatusCode)
+	io.Copy(w, response.Body)
 }

@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
+	"os"
 	"strings"
 	"sync"
 	"time"
@@ -30,6 +32,8 @@ func client(task, url, authority string) {
 		callAllKinds(shop)
 	case "switch":
 		callThroughSwitch(shop)
+	case "load":
+		callUntilInputEnds(shop)
 	}
 }
 
@@ -93,4 +97,20 @@ func callThroughSwitch(shop pb.TestServiceClient) {
 	end()
 	callers.Wait()
 	fmt.Println("stream", status.Code(err), status.Convert(err).Message())
+}
+
+// callUntilInputEnds makes unary calls over one connection. For each call, it prints the status and the server's host name.
+func callUntilInputEnds(shop pb.TestServiceClient) {
+	ended, end := context.WithCancel(background)
+	go func() {
+		io.Copy(io.Discard, os.Stdin)
+		end()
+	}()
+	for ended.Err() == nil {
+		patient, cancel := context.WithTimeout(background, time.Minute)
+		response, err := shop.UnaryCall(patient, &pb.SimpleRequest{})
+		cancel()
+		fmt.Println(status.Code(err), response.GetHostname()+status.Convert(err).Message())
+		time.Sleep(100 * time.Millisecond)
+	}
 }

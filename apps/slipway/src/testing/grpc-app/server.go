@@ -34,7 +34,8 @@ func (service) UnaryCall(ctx context.Context, in *pb.SimpleRequest) (*pb.SimpleR
 		trailer.Set("left", time.Until(deadline).Round(time.Hour).String())
 	}
 	grpc.SetTrailer(ctx, trailer)
-	return &pb.SimpleResponse{Payload: in.Payload, ServerId: os.Getenv("DEPLOYMENT")}, nil
+	host, _ := os.Hostname()
+	return &pb.SimpleResponse{Payload: in.Payload, ServerId: os.Getenv("DEPLOYMENT"), Hostname: host}, nil
 }
 
 // EmptyCall never responds.

@@ -1,0 +1,147 @@
+/**
+ * The installation for the production test: a two-node cluster with DNS and Traefik, MariaDB, an S3 server, a registry, and
+ * Slipway from its Helm chart.
+ */
+
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, readFileSync } from "node:fs";
+import { connect, createServer, type AddressInfo, type Socket } from "node:net";
+import { join } from "node:path";
+import { pipeline } from "node:stream";
+import { createServer as createTlsServer, type TlsOptions } from "node:tls";
+
+import { MariadbServer } from "@holdfast/testkit/mariadb";
+
+import { SlipwayClient } from "../../src/web/api/client.ts";
+import { KUBERNETES_PATH, KubernetesCluster } from "../../test-servers/kubernetes-cluster.ts";
+import { KubernetesNode, startKubeProxy } from "../../test-servers/kubernetes-node.ts";
+import { helm, startDns, startIngressController } from "../../test-servers/kubernetes-tools.ts";
+import { OWN_ADDRESS } from "../../test-servers/own-network.ts";
+import { RegistryServer } from "../../test-servers/registry-server.ts";
+import { S3Server } from "../../test-servers/s3-server.ts";
+import type { Stage } from "../stage.ts";
+import { pushImages } from "./production-images.ts";
+import { CHART, readyPods } from "./scene.ts";
+
+export const GRPC_HOST = "stock.apps.example";
+const POD_NETWORK = "10.201.0.0/16";
+const SECRETS = "/etc/slipway-secret";
+
+export type Site = Awaited<ReturnType<typeof startSite>>;
+
+/** Starts everything except Slipway. */
+export async function startSite(stage: Stage) {
+  const folder = (name: string): string => join(stage.folder, name);
+  const registry = await stage.own(() => RegistryServer.start(folder("registry"), {}));
+  const grpcClient = await pushImages(stage, registry);
+  const cluster = await stage.own(() => KubernetesCluster.start(folder("cluster"), { address: OWN_ADDRESS }));
+  const node = (name: string) => stage.own(() => KubernetesNode.start(cluster, name));
+  const [first, second, database, store, ingress] = await Promise.all([
+    node("first"),
+    node("second"),
+    stage.own(() => MariadbServer.start(folder("mariadb"))),
+    stage.own(() => S3Server.prepare(folder("s3"))),
+    stage.own(() => startIngressController(cluster)),
+    stage.own(() => startDns(cluster)),
+  ]);
+  await startKubeProxy(cluster, first);
+  await database.createDatabase("secret", "slipway");
+  store.addBucket("slipway");
+  await store.start();
+  await prepareCluster(cluster, folder("volume"), store.credentialsText);
+
+  const tls = {
+    cert: readFileSync(cluster.certificateFile),
+    key: readFileSync(join(cluster.folder, "apiserver.key")),
+  };
+  const images = `${await relay(new URL(`http://${registry.host}`).port, tls)}/team`;
+  const config = {
+    database: `mysql://slipway@${await relay(database.port)}/slipway?tls=off&password-file=${SECRETS}/mysql-password`,
+    store: "s3://slipway/store",
+    storeEndpoint: `https://${await relay(new URL(store.endpoint).port, tls)}`,
+    storeCredentialsFile: `${SECRETS}/s3-credentials`,
+    registry: images,
+    registryAuth: `${SECRETS}/registry-logins.json`,
+    backupTo: "s3://slipway/backups",
+    backupEvery: "1m",
+  };
+  return { cluster, nodes: [first, second], database, store, port: ingress.port, grpcClient, images, config };
+}
+
+/** Installs or upgrades the chart with Slipway's image of this version, and waits until every pod is ready. */
+export async function installChart({ cluster, images, config }: Site, version: number): Promise<void> {
+  const env = [
+    { name: "NODE_EXTRA_CA_CERTS", value: "/var/run/secrets/kubernetes.io/serviceaccount/ca.crt" },
+  ];
+  const values = {
+    image: `${images}/slipway:${version}`,
+    server: { config, env, secretName: "slipway" },
+    // Traefik connects from the address of a node's bridge.
+    edge: { trustProxies: ["10.201.1.1", "10.201.2.1"] },
+    ingress: { hosts: ["*.apps.example"], grpcHosts: [GRPC_HOST] },
+  };
+  const words = ["upgrade", "--install", "slipway", CHART, "--namespace=slipway", "--wait", "--timeout=10m"];
+  await helm(words, { cluster, values });
+}
+
+/** Returns a token for Slipway's API from the log of its first pod. */
+export function initialToken(stage: Stage, { cluster }: Site): Promise<string> {
+  return stage.until("Slipway has printed its initial token.", async () => {
+    const log = await cluster.read("/api/v1/namespaces/slipway/pods/slipway-0/log");
+    return /shown only once\): (\S+)/.exec(log ?? "")?.[1];
+  });
+}
+
+/**
+ * Waits for Slipway's pod, and returns a client for it. Also blocks the pod's connections to all other pods, as if they were
+ * in a remote cluster.
+ */
+export async function reachSlipway(stage: Stage, { cluster }: Site, token: string): Promise<SlipwayClient> {
+  const address = await stage.until(
+    "Slipway's pod is ready.",
+    async () => (await readyPods({ cluster, namespace: "slipway" }))[0]?.address,
+  );
+  const rule = ["-w", "-I", "FORWARD", "-s", address, "-d", POD_NETWORK, "-j", "DROP"];
+  execFileSync("iptables", rule, { env: { PATH: KUBERNETES_PATH } });
+  const client = new SlipwayClient({ url: `http://${address}:7070`, token });
+  await stage.until("Slipway accepts commands.", () => client.projects().catch(() => false));
+  return client;
+}
+
+/** Creates what an administrator provides before installing the chart: the namespace, the Secret and a volume. */
+async function prepareCluster(
+  cluster: KubernetesCluster,
+  path: string,
+  s3Credentials: string,
+): Promise<void> {
+  // A directory that both nodes share substitutes for a disk that follows the pod.
+  mkdirSync(path);
+  const everywhere = { matchExpressions: [{ key: "kubernetes.io/os", operator: "Exists" }] };
+  const spec = {
+    capacity: { storage: "20Gi" },
+    accessModes: ["ReadWriteOnce"],
+    local: { path },
+    nodeAffinity: { required: { nodeSelectorTerms: [everywhere] } },
+  };
+  const stringData = {
+    "mysql-password": "secret",
+    "s3-credentials": s3Credentials,
+    "registry-logins.json": "{}",
+  };
+  const items = [
+    { kind: "Namespace", metadata: { name: "slipway" } },
+    { kind: "Secret", metadata: { name: "slipway", namespace: "slipway" }, stringData },
+    { kind: "PersistentVolume", metadata: { name: "disk" }, spec },
+  ].map((object) => ({ apiVersion: "v1", ...object }));
+  await cluster.kubectl(["apply", "--filename=-"], JSON.stringify({ apiVersion: "v1", kind: "List", items }));
+}
+
+/** Exposes a loopback server to pods, over TLS if `tls` is given. Returns the address and port that pods connect to. */
+async function relay(port: number | string, tls?: TlsOptions): Promise<string> {
+  const pass = (socket: Socket): void =>
+    void pipeline(socket, connect(Number(port), "127.0.0.1"), socket, () => undefined);
+  const server = tls === undefined ? createServer(pass) : createTlsServer(tls, pass);
+  await once(server.listen(0, OWN_ADDRESS).unref(), "listening");
+  return `${OWN_ADDRESS}:${(server.address() as AddressInfo).port}`;
+}

@@ -1,0 +1,265 @@
+// Tests the Helm chart and apps/slipway/Dockerfile in a real two-node cluster, under constant load through Traefik. Slipway's
+// pod cannot connect to any other pod.
+
+import assert from "node:assert/strict";
+import { devNull } from "node:os";
+import { test } from "node:test";
+
+import { runBuild } from "@holdfast/testkit";
+import { lacksMariadb } from "@holdfast/testkit/mariadb";
+
+import { toolMissing } from "../../test-servers/kubernetes-tools.ts";
+import { enterOwnNetwork, isInOwnNetwork } from "../../test-servers/own-network.ts";
+import { S3_MISSING, s3Program } from "../../test-servers/s3-server.ts";
+import { Stage } from "../stage.ts";
+import { GRPC_SOURCE } from "./production-images.ts";
+import { KINDS, Load, send } from "./production-load.ts";
+import { initialToken, installChart, reachSlipway, startSite } from "./production-site.ts";
+import { missingPrograms, readyPods } from "./scene.ts";
+
+const skip =
+  missingPrograms()[0] ??
+  toolMissing("traefik", "coredns") ??
+  lacksMariadb() ??
+  (s3Program() === undefined && S3_MISSING);
+// The namespace has no route to the outside, so this build fills Go's caches first.
+if (!skip && !isInOwnNetwork())
+  runBuild("go", ["build", "-o", devNull], { cwd: GRPC_SOURCE, env: { ...process.env, CGO_ENABLED: "0" } });
+if (!skip) await enterOwnNetwork();
+
+/** The settings that docs/slipway/kubernetes-hosting.md recommends for applications. */
+const AVAILABLE = {
+  instances: 2,
+  kubernetes: [
+    { kind: "PodDisruptionBudget", spec: { maxUnavailable: 1 } },
+    {
+      kind: "Deployment",
+      spec: {
+        template: {
+          spec: { containers: [{ name: "app", lifecycle: { preStop: { sleep: { seconds: 5 } } } }] },
+        },
+      },
+    },
+  ],
+};
+/** The number of responses that each client must receive after every disruption. */
+const RESPONSES_MIN = 10;
+
+test("Slipway runs in production from its Helm chart", { skip }, async (t) => {
+  await using stage = new Stage((line) => t.diagnostic(`${Math.round(performance.now() / 1_000)} s${line}`));
+  const scene = await install(stage, await startSite(stage));
+  await using load = await startApplications(scene);
+  for (const disruption of [canary, deleteSlipway, upgrade, outage, drain]) {
+    await disruption(scene, load);
+    await checkLoad(scene, load);
+  }
+  await load[Symbol.asyncDispose]();
+  stage.see("No request failed.", load.failures, []);
+  await stage.awaitThat("A scheduled backup is in S3.", () =>
+    scene.store.objectsIn("slipway").some((key) => /^backups\/slipway-.*\.tar$/.test(key)),
+  );
+  await loseNode(scene);
+});
+
+async function install(stage, site) {
+  stage.tell("The chart is installed.");
+  await installChart(site, 1);
+  const token = await initialToken(stage, site);
+  const scene = {
+    ...site,
+    stage,
+    client: undefined,
+    reconnect: async () => (scene.client = await reachSlipway(stage, site, token)),
+    kubectl: (line) => site.cluster.kubectl(line.split(" ")),
+  };
+  await scene.reconnect();
+  return scene;
+}
+
+/** Returns the pods with this `app.kubernetes.io/name` label, including terminating ones. */
+async function podsOf({ cluster }, name) {
+  const list = await cluster.read(
+    `/api/v1/pods?labelSelector=app.kubernetes.io/name in (${name})`.replaceAll(" ", "+"),
+  );
+  return JSON.parse(list).items.filter(({ metadata }) => metadata.labels["slipway/role"] !== "release");
+}
+
+async function idsOf(scene, name) {
+  return (await podsOf(scene, name)).map(({ metadata }) => metadata.uid).toSorted();
+}
+
+/** Waits until the pods in `old` have been deleted and `count` others are ready. */
+function awaitReplaced(scene, name, old, count) {
+  return scene.stage.awaitThat(`The pods of ${name} have been replaced.`, async () => {
+    const pods = await podsOf(scene, name);
+    const isNew = ({ metadata, status }) =>
+      !old.includes(metadata.uid) && status.containerStatuses?.[0].ready;
+    return pods.length === count && pods.every(isNew);
+  });
+}
+
+async function deploy({ client, images }, name, image, settings = {}) {
+  const { id } = await client.deploy({
+    image: `${images}/${image}`,
+    settings: { name, ...AVAILABLE, ...settings },
+  });
+  return id;
+}
+
+function awaitLive({ stage, client }, id) {
+  return stage.awaitThat(`${id} is live.`, async () => {
+    const { failure, liveAt } = await client.deployment(id);
+    assert.equal(failure, undefined);
+    return liveAt;
+  });
+}
+
+async function startApplications(scene) {
+  const { stage, client, database, port } = scene;
+  // `front` is last, because a deployment gets links only to the projects that already exist.
+  const ids = [
+    await deploy(scene, "shop", "shop:1", { balance: "request" }),
+    await deploy(scene, "stock", "stock:1", { protocol: "h2c" }),
+    await deploy(scene, "front", "shop:1"),
+  ];
+  for (const id of ids) await awaitLive(scene, id);
+  for (const project of ["shop", "stock", "front"])
+    await client.addDomain({ project }, `${project}.apps.example`);
+  stage.see("MariaDB has the rows.", (await database.query("SELECT id FROM slipway.deployment")).length, 3);
+  await assert.rejects(client.deploy({ directory: "/opt/slipway/apps/slipway/sample-app" }), {
+    code: "images_only",
+  });
+  const replicas = await podsOf(scene, "slipway-edge");
+  stage.see("The edge replicas are on both nodes.", replicas.map(({ spec }) => spec.nodeName).toSorted(), [
+    "first",
+    "second",
+  ]);
+  await stage.awaitThat("Every edge replica has the domains.", async () => {
+    const { regions } = await client.machine();
+    return regions.some(({ edge }) => edge?.current === 2);
+  });
+  const { pod } = await stage.awaitThat("Traefik routes through the edge to a pod.", () =>
+    send(port, "call").catch(() => false),
+  );
+  const [served] = (await readyPods({ ...scene, namespace: "apps" })).filter(({ name }) => name === pod);
+  const probe = `net.connect({ host: "${served.address}", port: 8080, timeout: 1000 })
+    .on("timeout", () => process.exit(7)).on("connect", () => process.exit(0))`;
+  await assert.rejects(
+    scene.cluster.kubectl(["-n", "slipway", "exec", "slipway-0", "--", "node", "-e", probe]),
+    /exit code 7/,
+    "Slipway's pod must not be able to connect to an application.",
+  );
+  return new Load(scene);
+}
+
+/** Checks that no request has failed, and that every client still receives responses. */
+async function checkLoad({ stage }, { responses, failures }) {
+  const before = KINDS.map((kind) => responses[kind].length);
+  await stage.until("Every client receives responses.", () => {
+    assert.deepEqual(failures, []);
+    return KINDS.every((kind, index) => responses[kind].length >= before[index] + RESPONSES_MIN);
+  });
+  stage.tell(`✓ ${Object.values(responses).flat().length} requests have succeeded, and none has failed.`);
+}
+
+async function canary(scene, { responses }) {
+  const { stage, client } = scene;
+  await stage.awaitThat(
+    "One gRPC connection reaches both pods.",
+    () => new Set(responses.grpc.map(({ pod }) => pod)).size === 2,
+  );
+  stage.tell("Version 2 of shop is rolled out as a canary, and then promoted.");
+  const old = await idsOf(scene, "shop");
+  // The step outlasts the test, and the machine's speed must not cause a rollback.
+  const rollout = { steps: [{ percent: 50, duration: "1h" }], latencyFactor: 1_000 };
+  const id = await deploy(scene, "shop", "shop:2", { balance: "request", canary: rollout });
+  await stage.awaitThat("The replicas report requests for both versions.", async () => {
+    const detail = await client.deployment(id);
+    assert.equal(detail.failure, undefined);
+    const evidence = detail.canary?.steps[0].evidence[0];
+    return evidence?.live.requests > 0 && evidence.canary.requests > 0;
+  });
+  await client.canary(id, "promote");
+  await awaitReplaced(scene, "shop", old, 2);
+  const versions = new Set(responses.call.map(({ version }) => version));
+  stage.see("The calls from front to shop have followed the switch.", [...versions].toSorted(), ["1", "2"]);
+}
+
+async function deleteSlipway(scene) {
+  scene.stage.tell("Slipway's pod is deleted.");
+  const others = await idsOf(scene, "shop,stock,front,slipway-edge");
+  await scene.kubectl("-n slipway delete pod slipway-0");
+  await scene.reconnect();
+  scene.stage.see(
+    "All other pods kept running.",
+    await idsOf(scene, "shop,stock,front,slipway-edge"),
+    others,
+  );
+}
+
+async function upgrade(scene) {
+  scene.stage.tell("Slipway and the edge are upgraded.");
+  const [old, applications] = [
+    await idsOf(scene, "slipway,slipway-edge"),
+    await idsOf(scene, "shop,stock,front"),
+  ];
+  await installChart(scene, 2);
+  await scene.reconnect();
+  await awaitReplaced(scene, "slipway,slipway-edge", old, 3);
+  scene.stage.see("The application pods kept running.", await idsOf(scene, "shop,stock,front"), applications);
+}
+
+async function outage(scene, load) {
+  const { stage, kubectl, database } = scene;
+  stage.tell("Slipway and MariaDB are down while the edge replicas and the application pods are replaced.");
+  await database.kill();
+  await kubectl("-n slipway scale statefulset slipway --replicas=0");
+  await awaitReplaced(scene, "slipway", [], 0);
+  const names = "shop,stock,front,slipway-edge";
+  const old = await idsOf(scene, names);
+  await kubectl("-n apps rollout restart deployment");
+  await awaitReplaced(scene, names, old, 8);
+  await checkLoad(scene, load);
+  await database.restart();
+  await kubectl("-n slipway scale statefulset slipway --replicas=1");
+  await scene.reconnect();
+}
+
+async function drain(scene) {
+  const [{ spec }] = await podsOf(scene, "slipway");
+  scene.stage.tell("Slipway's node is drained.");
+  await scene.kubectl(`drain ${spec.nodeName} --delete-emptydir-data --timeout=5m`);
+  await scene.reconnect();
+  const nodes = (await podsOf(scene, "slipway,shop,stock,front,slipway-edge")).map(
+    (pod) => pod.spec.nodeName,
+  );
+  scene.stage.see("No pod is left on that node.", nodes.includes(spec.nodeName), false);
+}
+
+async function loseNode(scene) {
+  const { stage, kubectl, cluster, nodes, port } = scene;
+  stage.tell("Slipway's node loses power while a deployment waits for a node.");
+  const [{ spec }] = await podsOf(scene, "slipway");
+  const [lost, other] = nodes[0].name === spec.nodeName ? nodes : nodes.toReversed();
+  await kubectl(`cordon ${lost.name}`);
+  const id = await deploy(scene, "shop", "shop:1");
+  await stage.until("The release command has a pod.", async () =>
+    (await cluster.read(`/api/v1/namespaces/apps/pods?labelSelector=slipway/deployment=${id}`)).includes(
+      "Pending",
+    ),
+  );
+  await lost.kill();
+  await kubectl(`uncordon ${other.name}`);
+  // This taint is the only way to tell Kubernetes that the pod will never write to its volume again.
+  await kubectl(`taint node ${lost.name} node.kubernetes.io/out-of-service=nodeshutdown:NoExecute`);
+  await stage.awaitThat(
+    "Slipway's next pod is on the other node.",
+    async () => (await podsOf(scene, "slipway"))[0]?.spec.nodeName === other.name,
+  );
+  await scene.reconnect();
+  await awaitLive(scene, id);
+  await stage.awaitThat("Traffic reaches the new version.", async () => {
+    const response = await send(port, "call").catch(() => undefined);
+    return response?.version === "1";
+  });
+}
