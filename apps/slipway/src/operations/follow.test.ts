@@ -27,3 +27,17 @@ test("a live deployment is followed until no worker is pending", async () => {
   const read = () => Promise.resolve(seen.shift());
   assert.equal(await follow({ read, onChange: () => undefined, signal: new AbortController().signal }), last);
 });
+
+test("a live deployment is followed for as long as its switch waits for a region that lags", async (t) => {
+  let now = 0;
+  t.mock.method(Date, "now", () => (now += 60_000));
+  const seen = ["begun", "begun", "done"].map((status) => ({
+    status: "ready",
+    isLive: true,
+    steps: [{ name: "switch", attempt: 1, status }],
+    notes: ["eu: the edge replica a does not have the latest routes."],
+  }));
+  const last = seen.at(-1);
+  const read = () => Promise.resolve(seen.shift());
+  assert.equal(await follow({ read, onChange: () => undefined, signal: new AbortController().signal }), last);
+});

@@ -4,6 +4,8 @@ import type { DeploymentDetail, StepView } from "./views.ts";
 const INTERVAL_MS = 250;
 /** How long to wait for the last step, which may be recorded shortly after the final status. */
 const LAST_STEP_MS = 2_000;
+/** How long to wait for the "switch" step while no region reports a reason. A crash can leave the step open forever. */
+const SWITCH_MS = 15_000;
 
 export interface FollowOptions {
   /** Reads the deployment. Resolves with undefined if it has been deleted. */
@@ -28,8 +30,11 @@ export async function follow({
     onChange(detail);
     if (hasEnded(detail) && pendingWorkers(detail).length === 0) {
       endedAt ??= Date.now();
-      const isWriting = openSteps(detail.steps).length > 0;
-      if (!isWriting || Date.now() - endedAt > LAST_STEP_MS) return detail;
+      const open = openSteps(detail.steps);
+      // The deployment is live before the edge replicas have confirmed the switch. A region that lags adds a note.
+      const isSwitching = detail.isLive && open.some(({ name }) => name === "switch");
+      const switchMs = detail.notes === undefined ? SWITCH_MS : Number.POSITIVE_INFINITY;
+      if (open.length === 0 || Date.now() - endedAt > (isSwitching ? switchMs : LAST_STEP_MS)) return detail;
     }
     await pause(INTERVAL_MS, signal);
   }
