@@ -109,7 +109,7 @@ export class EdgeReplica implements AdminTarget {
       if ((await this.#edge.listen(port)) !== port) throw portInUse(port);
       const peers = replicasMirror({ api: this.#api, name: cluster.namespace }, this.region);
       void Promise.all([this.#view.run(signal), peers.run(signal)]); // Neither promise rejects.
-      const isStale = (): boolean => this.isReady && !this.#view.isCurrent;
+      const isStale = (): boolean => this.#view.routes !== undefined && !this.#view.isCurrent;
       const isolation = { region: this.region, isStale, peers: () => peers.objects.values(), isolatedMs };
       const isIsolated = await whenIsolated(isolation, stop);
       if (isIsolated) log("This replica has lost the API server, but other replicas have not.");

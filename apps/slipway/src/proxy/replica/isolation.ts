@@ -11,7 +11,7 @@ const ISOLATED_MS = 10_000;
 
 export interface IsolationOptions {
   readonly region: string;
-  /** Returns true if this replica serves traffic with a view of the cluster that is not current. */
+  /** Returns true if this replica has routes, but its view of the cluster is not current. */
   readonly isStale: () => boolean;
   /** Returns the last known pods of the region's replicas. */
   readonly peers: () => Iterable<ClusterObject>;

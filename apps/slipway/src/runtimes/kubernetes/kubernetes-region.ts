@@ -575,6 +575,8 @@ export class KubernetesRegion implements Region {
     const warnings = new Set(this.#reconciler.changes.keys());
     if (failure !== undefined)
       warnings.add(`${failure}. Existing pods keep running, and changes are delayed`);
+    const problem = failure === undefined ? this.edge?.status().problem : undefined;
+    if (problem !== undefined) warnings.add(problem);
     for (const warning of warnings)
       if (!this.#warned.has(warning)) this.#options.onWarning(`${this.name}: ${warning}.`);
     this.#warned = warnings;
