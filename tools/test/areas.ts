@@ -156,7 +156,7 @@ export const AREAS: readonly Area[] = [
   },
   {
     name: "slipway-kubernetes",
-    minutes: 11,
+    minutes: 13,
     paths: [
       `${SLIPWAY}runtimes/kubernetes/`,
       `${SLIPWAY}proxy/replica/`,

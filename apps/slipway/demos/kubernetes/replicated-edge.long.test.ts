@@ -1,0 +1,433 @@
+// Slipway and its edge replicas as processes, against a real control plane with simulated pods.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { Agent, get } from "node:http";
+import { connect as connectHttp2 } from "node:http2";
+import { connect, createServer } from "node:net";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { after, before, describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { Child, freePort } from "@holdfast/testkit";
+
+import { SimulatedPods } from "../../src/runtimes/kubernetes/testing/simulated-pods.ts";
+import { registryMissing, startRegistry } from "../../src/testing/docker-registry.ts";
+import { makeImage, pushImage } from "../../src/testing/made-images.ts";
+import { kubeconfigOf, KubernetesCluster, kubernetesMissing } from "../../test-servers/kubernetes-cluster.ts";
+import { enterOwnNetwork, ownNetworkMissing } from "../../test-servers/own-network.ts";
+import { Stage } from "../stage.ts";
+
+const skip = kubernetesMissing() ?? ownNetworkMissing() ?? registryMissing() ?? false;
+if (!skip) await enterOwnNetwork();
+
+const MAIN = join(import.meta.dirname, "../../src/main.ts");
+const SHOP = { project: "shop", environment: "production" };
+const ALL = ["get", "list", "watch", "create", "patch", "delete"];
+/** The permissions that docs/slipway/replicated-edge.md lists. */
+const RULES = {
+  edge: [
+    [["pods"], ["list", "watch"]],
+    [["configmaps"], ["list", "watch"], ["slipway-routes-eu", "slipway-routes-us"]],
+  ],
+  slipway: [
+    [["deployments", "jobs", "pods", "secrets", "horizontalpodautoscalers", "poddisruptionbudgets"], ALL],
+    [["pods/log", "configmaps", "serviceaccounts", "persistentvolumeclaims"], ["get"]],
+    [
+      ["pods/attach", "pods/proxy"],
+      ["get", "create"],
+    ],
+    [["configmaps"], ["list", "watch", "create", "patch"]],
+    [["services"], ["list", "watch", "create", "patch", "delete"]],
+  ],
+};
+
+/** A TCP proxy to the API server that a test can disconnect. */
+async function openLink(target) {
+  const sockets = new Set();
+  let isCut = false;
+  const server = createServer((client) => {
+    if (isCut) return void client.destroy();
+    const upstream = connect(Number(new URL(target).port), "127.0.0.1");
+    for (const [from, to] of [
+      [client, upstream],
+      [upstream, client],
+    ]) {
+      sockets.add(from);
+      from
+        .on("error", () => undefined)
+        .on("close", () => (sockets.delete(from), to.destroy()))
+        .pipe(to);
+    }
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const cut = () => {
+    isCut = true;
+    for (const socket of sockets) socket.destroy();
+  };
+  return {
+    url: `https://127.0.0.1:${server.address().port}`,
+    cut,
+    restore: () => (isCut = false),
+    [Symbol.asyncDispose]: async () => (cut(), void server.close()),
+  };
+}
+
+function request({ address, port }, host, { path = "/", agent = false } = {}) {
+  return new Promise((resolve, reject) => {
+    get({ host: address, port, path, agent, localAddress: "127.0.0.1", headers: { host } }, (response) =>
+      text(response).then(
+        (body) => resolve({ status: response.statusCode, headers: response.headers, body }),
+        reject,
+      ),
+    ).on("error", reject);
+  });
+}
+
+describe("a region with edge replicas", { skip }, () => {
+  let stage, cluster, registry, pods, usLink, a, b, c, us, live;
+  let images = 0;
+  let isOver = false;
+  const kubectl = (...words) => cluster.kubectl(["--namespace=apps", ...words]);
+  const create = (object) =>
+    cluster.kubectl(["--namespace=apps", "create", "--filename=-"], JSON.stringify(object));
+  const read = async (path) =>
+    JSON.parse((await cluster.read(`/api/v1/namespaces/apps/${path}`)) ?? "null") ?? undefined;
+  const admin = (replica, path) => request({ ...replica, port: replica.adminPort }, "edge", { path });
+  const servedBy = async (replica) => (await request(replica, "shop.localhost")).body.split(" ")[0];
+  const switchOf = async (id) =>
+    (await stage.client.deployment(id)).steps.findLast(({ name }) => name === "switch");
+  const untilNote = (pattern) =>
+    stage.until(String(pattern), async () =>
+      (await stage.environment("shop")).notes?.some((note) => pattern.test(note)),
+    );
+
+  /** Each step continues from the state that the previous one left, so a failure skips the remaining steps. */
+  let hasFailed = false;
+  const step = (name, run) =>
+    it(name, async (t) => {
+      if (hasFailed) return t.skip("an earlier step failed");
+      hasFailed = true;
+      await run();
+      hasFailed = false;
+    });
+
+  async function kubeconfigFor(account, name, url = cluster.url) {
+    const user = { token: await cluster.tokenOf("apps", account, 3_600) };
+    const path = join(stage.folder, `${account}-${name}.kubeconfig`);
+    writeFileSync(
+      path,
+      kubeconfigOf([{ cluster: { name, url, certificateFile: cluster.certificateFile }, user }]),
+    );
+    return path;
+  }
+
+  async function startReplica(name, region = "eu") {
+    const [address, port, adminPort] = [pods.newAddress(), await freePort(), await freePort()];
+    const link = await stage.own(() => openLink(cluster.url));
+    const labels = { "app.kubernetes.io/name": "slipway-edge", "slipway/edge": region };
+    const containers = [
+      { name: "app", image: "slipway", ports: [{ name: "admin", containerPort: adminPort }] },
+    ];
+    await create({ apiVersion: "v1", kind: "Pod", metadata: { name, labels }, spec: { containers } });
+    const kubeconfig = await kubeconfigFor("edge", name, link.url);
+    const flags = {
+      region,
+      namespace: "apps",
+      kubeconfig,
+      host: address,
+      "edge-port": port,
+      "admin-port": adminPort,
+      "shutdown-delay": 1,
+    };
+    const args = [MAIN, "edge", ...Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`)];
+    const child = await stage.own(
+      async () => new Child({ command: process.execPath, args, environment: { HOME: stage.folder } }),
+    );
+    await pods.report(name, address, false);
+    return { name, address, port, adminPort, link, child };
+  }
+
+  async function untilReady(replica) {
+    await replica.child.says(/is ready/);
+    assert.equal((await admin(replica, "/ready")).status, 200);
+    await pods.report(replica.name, replica.address, true);
+    return replica;
+  }
+
+  async function begin(settings = {}, place = SHOP) {
+    const label = JSON.stringify({ regions: ["eu"], instances: 2, keepWarm: "0s", ...settings });
+    const tag = `v${++images}`;
+    await pushImage(`http://${registry.host}/v2/shop`, tag, makeImage({ content: tag, label }));
+    return (await stage.client.deploy({ image: `${registry.host}/shop:${tag}`, ...place })).id;
+  }
+
+  async function deploy(settings, place) {
+    const id = await begin(settings, place);
+    const { failure } = await stage.ended(id);
+    assert.equal(failure?.message, undefined);
+    await stage.until("The switch is complete.", async () => (await switchOf(id))?.endedAt !== undefined);
+    return id;
+  }
+
+  /** Sends requests over keep-alive connections. The returned function stops, and resolves with the failures. */
+  function load(...replicas) {
+    const failures = [];
+    const agent = new Agent({ keepAlive: true });
+    let isRunning = true;
+    const loops = replicas.map(async (replica) => {
+      for (; isRunning && !isOver; await sleep(50)) {
+        const { status, body } = await request(replica, "shop.localhost", { agent }).catch((error) => ({
+          body: error.message,
+        }));
+        if (status !== 200) failures.push(`${status} ${body}`);
+      }
+    });
+    return async () => {
+      isRunning = false;
+      await Promise.all(loops);
+      agent.destroy();
+      return failures;
+    };
+  }
+
+  before(async () => {
+    stage = new Stage(() => undefined);
+    [cluster, registry] = await Promise.all([
+      stage.own(() => KubernetesCluster.start(join(stage.folder, "cluster"))),
+      stage.own(() => startRegistry()),
+    ]);
+    await cluster.kubectl(["create", "namespace", "apps"]);
+    const apiVersion = "rbac.authorization.k8s.io/v1";
+    const items = Object.entries(RULES).flatMap(([name, rights]) => {
+      const rules = rights.map(([resources, verbs, resourceNames]) => ({
+        apiGroups: ["*"],
+        resources,
+        verbs,
+        resourceNames,
+      }));
+      const subjects = [{ kind: "ServiceAccount", name, namespace: "apps" }];
+      return [
+        { apiVersion: "v1", kind: "ServiceAccount", metadata: { name } },
+        { apiVersion, kind: "Role", metadata: { name }, rules },
+        {
+          apiVersion,
+          kind: "RoleBinding",
+          metadata: { name },
+          subjects,
+          roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "Role", name },
+        },
+      ];
+    });
+    await create({ apiVersion: "v1", kind: "List", items });
+    await stage.until("The namespace is usable.", () => read("serviceaccounts/default"));
+    pods = await stage.own(async () => new SimulatedPods(cluster, "apps"));
+    usLink = await stage.own(() => openLink(cluster.url));
+    const kubernetes = {
+      eu: { namespace: "apps", edge: "replicated", kubeconfig: await kubeconfigFor("slipway", "eu") },
+      us: { namespace: "apps", edge: "both", kubeconfig: await kubeconfigFor("slipway", "us", usLink.url) },
+    };
+    mkdirSync(stage.data, { recursive: true });
+    writeFileSync(
+      join(stage.data, "config.json"),
+      JSON.stringify({ kubernetes, registry: `${registry.host}/team` }),
+    );
+  });
+  after(() => {
+    isOver = true;
+    return stage?.[Symbol.asyncDispose]();
+  });
+
+  step("is not ready without routes, and becomes ready when Slipway starts", async () => {
+    [a, b, us] = await Promise.all([startReplica("a"), startReplica("b"), startReplica("us", "us")]);
+    await a.child.says(/slipway-routes-eu does not exist/);
+    assert.deepEqual([(await admin(a, "/ready")).status, (await admin(a, "/live")).status], [503, 200]);
+    assert.match((await stage.slipway("doctor")).text, /no edge replica is ready/);
+    await stage.start();
+    await Promise.all([a, b, us].map(untilReady));
+    assert.match((await stage.slipway("doctor")).text, /2 of 2 edge replicas are ready/);
+  });
+
+  step("serves a deployment only in its regions, with the same affinity on every replica", async () => {
+    live = await deploy();
+    const [first, second] = await Promise.all([a, b].map((replica) => request(replica, "shop.localhost")));
+    assert.ok(first.body.startsWith(live));
+    const cookie = first.headers["set-cookie"][0].split(";")[0];
+    assert.deepEqual([second.headers["set-cookie"][0].split(";")[0], second.body], [cookie, first.body]);
+    await stage.until("The other region has the route.", async () =>
+      /does not run in the region us/.test((await request(us, "shop.localhost")).body),
+    );
+    const own = await request({ address: "127.0.0.1", port: stage.edgePort }, "shop.localhost");
+    assert.match(own.body, /served only by the edge replicas/);
+    assert.equal((await admin(a, "/sync")).status, 403);
+  });
+
+  step(
+    "switches without a failed request, and keeps the old pods until every replica has drained them",
+    async () => {
+      const stopLoad = load(a, b);
+      const slow = request(b, "shop.localhost", { path: "/slow" });
+      await stage.until("The slow request has arrived.", () => pods.slow.length === 1);
+      const old = live;
+      live = await deploy();
+      assert.deepEqual([await servedBy(a), await servedBy(b)], [live, live]);
+      await deploy({}, { project: "blog" }); // Takes longer than the retirement would.
+      assert.equal(pods.of(old).length, 2);
+      pods.slow.pop().end("done");
+      assert.equal((await slow).body, "begun, done");
+      await stage.until("The old pods are gone.", () => pods.of(old).length === 0);
+      assert.deepEqual(await stopLoad(), []);
+    },
+  );
+
+  step("gives each environment a Service, and pods the standard labels and working links", async () => {
+    const { spec } = await read("services/shop");
+    assert.deepEqual(spec.selector, { "app.kubernetes.io/name": "slipway-edge", "slipway/edge": "eu" });
+    assert.equal(spec.ports[0].port, 80);
+    assert.ok(
+      (await request({ ...a, port: spec.ports[0].targetPort }, "blog.localhost")).body.startsWith(live),
+    );
+    const [pod] = pods.of((await stage.environment("blog")).live);
+    assert.equal(pod.metadata.labels["app.kubernetes.io/instance"], "blog-production");
+    const { data } = await read(`secrets/${pod.spec.containers[0].envFrom[0].secretRef.name}`);
+    assert.equal(atob(data.SHOP_URL), "http://shop.apps.svc:80");
+    await stage.client.deleteProject("blog", { after: "1s" });
+    await stage.until("The Service is deleted.", async () => (await read("services/blog")) === undefined);
+  });
+
+  step("holds requests while a version that keeps files is replaced", async () => {
+    const stopLoad = load(a, b);
+    live = await deploy({ keepsFiles: true });
+    assert.deepEqual(await stopLoad(), []);
+  });
+
+  step("counts each request once, stops an idle preview, and wakes it", async () => {
+    const place = { project: "shop", environment: "cart" };
+    const id = await deploy({ instances: 1 }, place);
+    for (const replica of [a, b, a]) await request(replica, "shop-cart.localhost");
+    const counted = async () =>
+      (await stage.client.traffic(place)).points.reduce((sum, each) => sum + each.requests, 0);
+    await stage.until("The requests are counted.", async () => (await counted()) >= 3);
+    const idle = await deploy({ instances: 1, idleStop: "5s" }, place);
+    await stage.until("The preview has stopped.", () => pods.of(id).length + pods.of(idle).length === 0);
+    assert.equal(await counted(), 3);
+    assert.ok((await request(b, "shop-cart.localhost")).body.startsWith(idle));
+    await stage.client.stop(place);
+    await stage.until(
+      "The preview is offline.",
+      async () => (await request(a, "shop-cart.localhost")).status === 503,
+    );
+  });
+
+  step(
+    "starts and follows pods while Slipway is down, and survives a restart and a deleted ConfigMap",
+    async () => {
+      await stage.until(
+        "The preview has no pods.",
+        async () => !(await kubectl("get", "deployments")).includes("0/"),
+      );
+      await stage.kill();
+      const stopLoad = load(a, b);
+      const before = pods.of(live).map(({ metadata }) => metadata.name);
+      await kubectl("delete", "pods", ...before);
+      c = await untilReady(await startReplica("c"));
+      for (const replica of [a, b, c]) {
+        const [deployment, pod] = (await request(replica, "shop.localhost")).body.split(" ");
+        assert.ok(deployment === live && !before.includes(pod));
+      }
+      await stage.start();
+      await kubectl("delete", "configmap", "slipway-routes-eu");
+      await stage.until("The ConfigMap is recreated.", () => read("configmaps/slipway-routes-eu"));
+      assert.deepEqual(await stopLoad(), []);
+    },
+  );
+
+  step("shuts down without losing a request, and delays the retirement until then", async () => {
+    const agent = new Agent({ keepAlive: true });
+    const { ports } = (await read("services/shop")).spec;
+    const link = { ...c, port: ports[0].targetPort };
+    await request(link, "shop", { agent });
+    const session = connectHttp2(`http://${c.address}:${c.port}`);
+    const stream = session.request({ ":authority": "shop.localhost", ":path": "/slow" });
+    await stage.until("The slow request has arrived.", () => pods.slow.length === 1);
+    const goaway = once(session, "goaway");
+    c.child.signal("SIGTERM");
+    await c.child.says(/Shutting down/);
+    assert.equal((await admin(c, "/ready")).status, 503);
+    await goaway;
+    const { status, headers } = await request(link, "shop", { agent });
+    assert.deepEqual([status, headers.connection], [200, "close"]);
+    await pods.report("c", c.address, false);
+    const old = live;
+    live = await deploy({ keepsFiles: false });
+    await stage.client.addDomain(SHOP, "shop.example");
+    await stage.until(
+      "A later change has arrived.",
+      async () => (await request(a, "shop.example")).status === 200,
+    );
+    assert.equal((await stage.client.deployment(old)).status, "ready");
+    pods.slow.pop().end("done");
+    assert.equal(await text(stream), "begun, done");
+    assert.equal((await c.child.exited).code, 0);
+    await kubectl("delete", "pod", "c");
+    await stage.until("The old pods are gone.", () => pods.of(old).length === 0);
+  });
+
+  step(
+    "keeps serving while all replicas have lost the API server, and shuts down a replica that alone has",
+    async () => {
+      const [old, stopLoad] = [live, load(a)];
+      for (const { link } of [a, b]) link.cut();
+      await Promise.all([a, b].map(({ child }) => child.says(/Cannot watch/)));
+      assert.deepEqual([await servedBy(a), await servedBy(b)], [old, old]);
+      b.link.restore();
+      a.link.restore();
+      await Promise.all([a, b].map(({ child }) => child.says(/up to date/)));
+      assert.deepEqual(await stopLoad(), []);
+      b.link.cut();
+      assert.equal((await b.child.exited).code, 1);
+      assert.match(b.child.output, /lost the API server, but other replicas have not/);
+    },
+  );
+
+  step("shows a replica that lags, keeps the old pods for it, and does not block a rollback", async () => {
+    // The pod of "b" is still ready, but its process has exited.
+    const old = live;
+    live = await begin({ drain: "1s" });
+    await stage.until("The other replica has switched.", async () => (await servedBy(a)) === live);
+    await untilNote(/^eu: the edge replica b does not respond/);
+    const { edge } = (await stage.client.machine()).regions.find(({ name }) => name === "eu");
+    assert.deepEqual([edge.ready, edge.current], [2, 1]);
+    assert.match((await stage.slipway("status")).text, /the edge replica b does not respond/);
+    assert.equal((await switchOf(live)).endedAt, undefined);
+    const rollback = stage.client.rollBack(SHOP);
+    await stage.until("The rollback has taken effect.", async () => (await servedBy(a)) === old);
+    await kubectl("delete", "pod", "b");
+    await rollback;
+    await stage.client.unpin(SHOP);
+  });
+
+  step('completes a switch without an unreachable region if "ready" is "all but one"', async () => {
+    const settings = { regions: ["eu", "us"], ready: "all but one", instances: 1 };
+    const old = await deploy({ ...settings, keepWarm: "1h" });
+    live = await deploy(settings);
+    assert.equal(await servedBy({ address: "127.0.0.1", port: stage.edgePort }), live);
+    usLink.cut();
+    await stage.client.rollBack(SHOP);
+    assert.deepEqual([await servedBy(a), await servedBy(us)], [old, live]);
+    await untilNote(/^us: the edge replicas do not have the latest routes/);
+    const isStopped = async () => (await stage.client.deployment(live)).status === "stopped";
+    await stage.client.stopDeployment(live);
+    await stage.until("The replaced version has stopped.", isStopped);
+    // The region becomes reachable, but its replica cannot read the new routes.
+    us.link.cut();
+    usLink.restore();
+    await untilNote(/^us: the edge replica us does not have the latest routes/);
+    assert.equal(await servedBy(us), live);
+    us.link.restore();
+    await stage.until("The region has caught up.", async () => (await servedBy(us)) === old);
+    await stage.until("The replaced pods are gone.", () => pods.of(live).length === 0);
+  });
+});

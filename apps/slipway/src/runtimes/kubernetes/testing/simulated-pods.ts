@@ -1,0 +1,98 @@
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { createServer, type Server, type ServerResponse } from "node:http";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import type { KubernetesCluster } from "../../../../test-servers/kubernetes-cluster.ts";
+import { isInOwnNetwork } from "../../../../test-servers/own-network.ts";
+import { itemsOf } from "../../../model/cluster-patch.ts";
+import { AccessSource } from "../access.ts";
+import { ClusterApi, hasStatus } from "../cluster-api.ts";
+import { labelOf, pathOf, type ClusterObject } from "../kinds.ts";
+import { Mirror } from "../mirror.ts";
+
+const NETWORK = "10.201.0";
+
+/**
+ * Replaces the nodes of a test cluster. Each web pod is an HTTP server in this process that responds with its deployment and
+ * its name. A deleted pod closes its connections immediately, so a premature deletion fails requests.
+ */
+export class SimulatedPods implements AsyncDisposable {
+  readonly api: ClusterApi;
+  /** The responses to `/slow`, which the test must end. */
+  readonly slow: ServerResponse[] = [];
+  readonly #closing = new AbortController();
+  readonly #namespace: string;
+  readonly #mirror: Mirror;
+  readonly #servers = new Map<string, Server>();
+  readonly #running: Promise<void>;
+  #addresses = 0;
+
+  constructor(cluster: KubernetesCluster, namespace: string) {
+    if (!isInOwnNetwork()) throw new Error("Simulated pods need a network namespace of their own.");
+    // The API server does not proxy to 127.0.0.0/8, so assign the pod network to the loopback interface.
+    execFileSync("ip", ["address", "add", `${NETWORK}.0/24`, "dev", "lo"]);
+    this.#namespace = namespace;
+    this.api = new ClusterApi(new AccessSource(cluster, {}), this.#closing.signal);
+    const path = pathOf(namespace, "Pod");
+    this.#mirror = new Mirror({ api: this.api, path, labelSelector: "slipway/role=web", onChange() {} });
+    void this.#mirror.run(this.#closing.signal);
+    this.#running = this.#run();
+  }
+
+  of(deployment: string): readonly ClusterObject[] {
+    return [...this.#mirror.objects.values()].filter((pod) => labelOf(pod, "deployment") === deployment);
+  }
+
+  newAddress(): string {
+    return `${NETWORK}.${++this.#addresses}`;
+  }
+
+  /** Sets a pod's status, as a kubelet would. */
+  async report(name: string, podIP: string, isReady: boolean): Promise<void> {
+    const status = {
+      phase: "Running",
+      podIP,
+      podIPs: [{ ip: podIP }],
+      conditions: ["Ready", "ContainersReady"].map((type) => ({ type, status: isReady ? "True" : "False" })),
+      containerStatuses: [
+        { name: "app", image: "app", imageID: "", ready: isReady, restartCount: 0, state: { running: {} } },
+      ],
+    };
+    const path = `${pathOf(this.#namespace, "Pod", name)}/status`;
+    await this.api.call(path, { method: "PATCH", isMerge: true, body: { status } });
+  }
+
+  async #run(): Promise<void> {
+    for (; !this.#closing.signal.aborted; await sleep(20)) {
+      for (const [name, server] of this.#servers) {
+        if (this.#mirror.objects.has(name)) continue;
+        server.close().closeAllConnections();
+        this.#servers.delete(name);
+      }
+      for (const [name, pod] of this.#mirror.objects) if (!this.#servers.has(name)) await this.#start(pod);
+    }
+  }
+
+  async #start(pod: ClusterObject): Promise<void> {
+    const { name } = pod.metadata;
+    const [{ containerPort } = {}] = itemsOf(itemsOf(pod.spec?.["containers"])[0]?.["ports"]);
+    const address = this.newAddress();
+    const server = createServer((request, response) => {
+      if (request.url !== "/slow") return void response.end(`${labelOf(pod, "deployment")} ${name}`);
+      response.write("begun, "); // The edge proxy applies no timeout to a response that has begun.
+      this.slow.push(response);
+    });
+    this.#servers.set(name, server);
+    await once(server.listen(Number(containerPort), address), "listening");
+    await this.report(name, address, true).catch((error: unknown) => {
+      if (!hasStatus(error, 404) && !this.#closing.signal.aborted) throw error;
+    });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#closing.abort();
+    await this.#running;
+    for (const server of this.#servers.values()) server.close().closeAllConnections();
+  }
+}
