@@ -77,11 +77,13 @@ async function openLink(target) {
 
 function request({ address, port }, host, { path = "/", agent = false } = {}) {
   return new Promise((resolve, reject) => {
-    get({ host: address, port, path, agent, localAddress: "127.0.0.1", headers: { host } }, (response) =>
-      text(response).then(
-        (body) => resolve({ status: response.statusCode, headers: response.headers, body }),
-        reject,
-      ),
+    get(
+      { host: address, port, path, agent, localAddress: "127.0.0.1", headers: { host } },
+      (response) =>
+        void text(response).then(
+          (body) => resolve({ status: response.statusCode, headers: response.headers, body }),
+          reject,
+        ),
     ).on("error", reject);
   });
 }
@@ -107,7 +109,7 @@ describe("a region with edge replicas", { skip }, () => {
   /** Each step continues from the state that the previous one left, so a failure skips the remaining steps. */
   let hasFailed = false;
   const step = (name, run) =>
-    it(name, async (t) => {
+    void it(name, async (t) => {
       if (hasFailed) return t.skip("an earlier step failed");
       hasFailed = true;
       await run();
@@ -324,10 +326,6 @@ describe("a region with edge replicas", { skip }, () => {
   step(
     "starts and follows pods while Slipway is down, and survives a restart and a deleted ConfigMap",
     async () => {
-      await stage.until(
-        "The preview has no pods.",
-        async () => !(await kubectl("get", "deployments")).includes("0/"),
-      );
       await stage.kill();
       const stopLoad = load(a, b);
       const before = pods.of(live).map(({ metadata }) => metadata.name);
@@ -392,7 +390,7 @@ describe("a region with edge replicas", { skip }, () => {
     },
   );
 
-  step("shows a replica that lags, keeps the old pods for it, and does not block a rollback", async () => {
+  step("shows a replica that lags, and does not block a rollback", async () => {
     // The pod of "b" is still ready, but its process has exited.
     const old = live;
     live = await begin({ drain: "1s" });

@@ -39,10 +39,10 @@ export function withServicePorts(
       return port;
     }
   };
-  return hosts.map(([host, { port: _, ...route }]) => [
-    host,
-    services.has(host) ? { ...route, port: known.get(host) ?? freePort(host) } : route,
-  ]);
+  return hosts.map(([host, given]) => {
+    const { port: _, ...route } = given;
+    return [host, services.has(host) ? { ...route, port: known.get(host) ?? freePort(host) } : route];
+  });
 }
 
 /** Creates, repairs and deletes the Services of a region. Never changes a Service that Slipway does not own. */
