@@ -17,7 +17,7 @@ export function valuesSchema(): object {
     z.union([z.string(), z.number()]),
   );
   const allowed = Object.entries(settings)
-    .filter(([key, setting]) => !MANAGED.test(key) && setting.isSecret !== true)
+    .filter(([key, setting]) => !MANAGED.test(key) && !("isSecret" in setting && setting.isSecret))
     .map(([key]) => key);
   const values = z.strictObject({
     // Helm adds `global` if this chart is a dependency of another chart.
