@@ -8,9 +8,11 @@ export function reportBackups(
   { to, everyMs, last, failure, startedAt }: BackupStatus,
   now: number,
 ): { readonly isFine: boolean; readonly lines: readonly string[] } {
+  // Before the first backup, measure from its start, so that a stalled first backup is also reported.
+  const since = last?.time ?? startedAt;
   const problems = [
     // The second interval allows for the time that a backup takes.
-    last !== undefined && now - last.time > 2 * everyMs && "The next backup is overdue.",
+    since !== undefined && now - since > 2 * everyMs && "The next backup is overdue.",
     last?.omitsFiles === true &&
       "The last backup omits files that Slipway cannot read. To list them, use backup --check.",
     failure !== undefined &&
