@@ -85,9 +85,11 @@ async function noteChangedOffsets(session: Session, places: readonly Place[]): P
   if (final === undefined) return;
   const earliest = await client.offsets("earliest");
   for (const place of places) {
-    // A partition that was added in between would start at its first record.
+    // A partition that was added in between would start at its first record. None of its records can be read again, and
+    // `skipGaps` reports an offset before its first record.
+    const isAdded = final.offsets[place.partition] === undefined;
     const inherited = BigInt(final.offsets[place.partition] ?? earliest[place.partition] ?? 0n);
-    if (inherited === place.offset) continue;
+    if (isAdded ? place.offset <= inherited : place.offset === inherited) continue;
     const effect = place.offset > inherited ? "were skipped" : "are read again";
     const reason = `Reading would have continued at this offset, but the group's offset has changed to ${place.offset}. The records in between ${effect}`;
     await delivery.noteFailure(place.partition, inherited, reason, signal);
