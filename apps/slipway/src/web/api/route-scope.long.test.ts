@@ -242,7 +242,7 @@ describe("a token that is limited to projects", () => {
   });
 });
 
-it("runs nobody's code on the host with --applications images", async () => {
+it("rejects source code from every caller with --applications images", async () => {
   await using own = await open({ applications: "images" });
   const before = await own.admin.deployments();
   for (const [path, body] of [
