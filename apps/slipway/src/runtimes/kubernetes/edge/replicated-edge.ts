@@ -139,8 +139,9 @@ export class ReplicatedEdge implements RegionEdge {
   isInUse(deployment: string): boolean {
     return (
       this.#publisher.mayOffer(deployment) ||
-      !this.#replicas.mirror.isCurrent ||
-      this.#replicas.active().some(({ report }) => report?.deployments.includes(deployment) ?? true)
+      // A replica that does not respond may have received the deployment after its last report.
+      !this.isFullyResponsive ||
+      this.#replicas.active().some(({ report }) => report?.deployments.includes(deployment))
     );
   }
 
