@@ -1,8 +1,10 @@
 /** The names by which pods call other environments in a region with edge replicas. */
 
-import { hostLabel } from "./host-label.ts";
+import { hostLabel, LABEL_CHARACTERS_MAX } from "./host-label.ts";
 
 export const SERVICE_PORT = 80;
+/** `hostLabel` never returns consecutive hyphens, so a name with this prefix cannot be the label of another environment. */
+const DIGIT_PREFIX = "app--";
 
 /**
  * The service discovery of one deployment. It is fixed when the deployment is planned, because a later change would alter
@@ -17,7 +19,8 @@ export interface Discovery {
 
 /** Returns the Service name for an environment's host label. Unlike a host label, it must start with a letter. */
 export function serviceNameOf(label: string): string {
-  return /^[a-z]/.test(label) ? label : hostLabel(`app-${label}`);
+  if (/^[a-z]/.test(label)) return label;
+  return DIGIT_PREFIX + hostLabel(label, LABEL_CHARACTERS_MAX - DIGIT_PREFIX.length);
 }
 
 /** Replaces the links in the variables with the URLs of Services. The port is explicit, because gRPC clients default to 443. */

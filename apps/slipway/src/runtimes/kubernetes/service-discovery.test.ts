@@ -50,7 +50,8 @@ describe("service discovery", () => {
   });
 
   it("derives a valid Service name from a label that starts with a digit", () => {
-    assert.equal(serviceNameOf("3d"), "app-3d");
+    assert.notEqual(serviceNameOf("3d"), serviceNameOf("app-3d"));
+    assert.equal(serviceNameOf("3d"), "app--3d");
     assert.match(serviceNameOf("3".repeat(63)), /^[a-z][a-z0-9-]{0,62}$/);
   });
 });
