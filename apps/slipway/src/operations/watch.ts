@@ -148,7 +148,8 @@ export class Watch {
         continue;
       const { settings, regions: names = [] } = parsePlan(plan) ?? {};
       // A replica that does not respond may be serving the preview.
-      if (regions.some((region) => names.includes(region.name) && region.edge?.isFullyResponsive === false)) continue;
+      if (regions.some((region) => names.includes(region.name) && region.edge?.isFullyResponsive === false))
+        continue;
       const idleMs = settings?.idleStopMs ?? Number.POSITIVE_INFINITY;
       const latest = Math.max(liveAt ?? 0, edge.lastVisit(`${label}.${baseDomain}`) ?? 0);
       if (clock.now() - latest < idleMs) continue;
