@@ -32,6 +32,8 @@ export interface ActivationRequest {
    * it does not resume afterward.
    */
   readonly isRecorded?: boolean;
+  /** True if the deployment receives traffic as a canary. If the request is interrupted, the caller drains and stops it. */
+  readonly isCanary?: boolean;
 }
 
 export interface Standing {

@@ -29,6 +29,8 @@ export interface Canary {
   readonly baseline?: string;
   /** Incremented whenever the rollout starts from its first step, so that the samples of an earlier run are ignored. */
   readonly run: number;
+  /** True if the rollout has passed or was promoted, but the deployment had to yield before it went live. */
+  readonly isWithdrawn?: true;
   /** The user who has paused the rollout. */
   pausedBy?: string | undefined;
   readonly limits: Partial<CanaryLimits>;
@@ -95,6 +97,7 @@ export function deploymentOfStep(step: string): string {
 export function splitOf(deployment: string, canary: Canary): EdgeCanary | undefined {
   const { state, steps, current } = canary;
   if (state !== "running" && state !== "passed" && state !== "promoted") return undefined;
+  if (canary.isWithdrawn === true) return undefined;
   const percent = Object.fromEntries(steps.slice(0, current + 1).map((step) => [step.region, step.percent]));
   return { deployment, step: stepId(deployment, canary, current), percent };
 }

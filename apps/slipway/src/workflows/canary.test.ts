@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
+import { readCanary } from "../database/canaries.ts";
 import { copyRows } from "../database/copy-rows.ts";
+import { findRequest } from "../database/requests.ts";
 import { CanaryWorld } from "../testing/canary-world.ts";
 import { World } from "../testing/world.ts";
 
@@ -272,6 +274,40 @@ describe("a rollout and other requests", () => {
     assert.deepEqual([own.split?.deployment, own.split?.percent], [next, { fra: 5 }]);
     assert.equal((await own.view(next)).state, "paused");
   });
+
+  for (const moment of ["before it is queued", "while it is queued"]) {
+    it(`is drained if a stop arrives after the last step, ${moment}`, async () => {
+      await using test = await open();
+      const { world, own, next, fra } = test;
+      const { database, edge } = world.machine;
+      const request = Promise.withResolvers<void>();
+      edge.requests.set(next, request.promise);
+      await own.serve(5);
+      const { id } = await world.production();
+      // Accept the stop before the workflow learns the result of the chosen transaction.
+      const change = database.change.bind(database);
+      let stop;
+      database.change = async (work) => {
+        const result = await change(work);
+        const isDue =
+          moment === "while it is queued"
+            ? (await findRequest(database.read, next))?.isQueued === 1
+            : (await readCanary(database.read, next)).state === "passed";
+        if (!isDue || stop !== undefined) return result;
+        database.change = change;
+        stop = world.environments.stop(id, "ada");
+        await change(() => Promise.resolve());
+        return result;
+      };
+      await own.serve(1);
+      await stop;
+      await world.advance("1s");
+      assert.deepEqual([own.split, fra.running], [undefined, [next]]);
+      request.resolve();
+      await world.advance("1s");
+      assert.deepEqual([await world.statusOf(next), fra.running], ["stopped", []]);
+    });
+  }
 
   it("is superseded by an urgent deployment", async () => {
     await using test = await open();

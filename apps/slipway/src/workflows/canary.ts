@@ -103,27 +103,33 @@ function unavailable(why: string): TerminalError {
 }
 
 /**
- * Sends a growing share of traffic to a started deployment, and resolves when the deployment may go live. On any other
- * outcome, drains the canary and throws. The caller must then call `standDown`.
+ * Sends a growing share of traffic to a started deployment, and resolves when the deployment may go live. If this function or
+ * the following switch is interrupted or fails, the caller must call `withdrawCanary` and then `standDown`.
  */
 export async function rollOut(ctx: Context, machine: Machine, claim: Claim): Promise<void> {
   const { deployment } = claim.request;
-  try {
-    for (const { name, index } of await ctx.run("begin canary", () => begin(machine, claim))) {
-      const describe = ({ note }: Decision): string => note;
-      const { isNeeded } = await shownStep(ctx, machine, { deployment, name, describe }, ({ signal }) =>
-        observe(machine, claim, index, signal),
-      );
-      if (!isNeeded) return;
-    }
-  } catch (error) {
-    // The row decides the outcome, because a rollback or an abort can be committed after the step was interrupted.
-    const failure = await ctx.run("withdraw canary", () => withdraw(machine, deployment));
-    await shownStep(ctx, machine, { deployment, name: "drain", describe: String }, ({ signal }) =>
-      drain(machine, deployment, failure, signal),
+  for (const { name, index } of await ctx.run("begin canary", () => begin(machine, claim))) {
+    const describe = ({ note }: Decision): string => note;
+    const { isNeeded } = await shownStep(ctx, machine, { deployment, name, describe }, ({ signal }) =>
+      observe(machine, claim, index, signal),
     );
-    throw failure === null ? error : errorOf(failure);
+    if (!isNeeded) return;
   }
+}
+
+/** Routes all traffic to the live version and drains the canary. Returns the error that ends the attempt to go live. */
+export async function withdrawCanary(
+  ctx: Context,
+  machine: Machine,
+  { request: { deployment } }: Claim,
+  error: unknown,
+): Promise<unknown> {
+  // The row decides the outcome, because a rollback or an abort can be committed after the step was interrupted.
+  const failure = await ctx.run("withdraw canary", () => withdraw(machine, deployment));
+  await shownStep(ctx, machine, { deployment, name: "drain", describe: String }, ({ signal }) =>
+    drain(machine, deployment, failure, signal),
+  );
+  return failure === null ? error : errorOf(failure);
 }
 
 /** Starts the first step, unless the rollout has already started. Returns the remaining steps. */
@@ -215,7 +221,7 @@ async function observe(
   return { isNeeded: current > index, note };
 }
 
-/** Routes all traffic to the live version. Returns the failure if the rollout has ended for good. */
+/** Routes all traffic to the live version. Returns the failure if the rollout has ended permanently. */
 async function withdraw(
   { database, desired, clock }: Machine,
   deployment: string,
@@ -225,7 +231,8 @@ async function withdraw(
     if (canary?.state === "running" || canary?.state === "pending") {
       endCanary(canary, "interrupted", "Another request interrupted the rollout.");
       await writeCanary(change, deployment, canary, clock.now());
-    }
+    } else if (canary?.state === "passed" || canary?.state === "promoted")
+      await writeCanary(change, deployment, { ...canary, isWithdrawn: true });
     return failureOf(canary) ?? null;
   });
   await desired.apply();

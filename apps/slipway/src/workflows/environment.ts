@@ -120,7 +120,7 @@ async function look(machine: Machine, claim: Claim): Promise<View> {
     // A restart has not started any instances yet, so it must not stop any. Another request may be starting the same
     // deployment.
     if (request.kind === "wake") await database.change((change) => allowWake(change, request.deployment));
-    else await standDown(machine, claim, interrupted());
+    else if (request.isCanary !== true) await standDown(machine, claim, interrupted());
   }
   requireFirst(found);
   const rows = await database.read
@@ -217,6 +217,7 @@ async function abandon(
   { ending }: View,
   error: unknown,
 ): Promise<never> {
+  if (claim.request.isCanary === true && ending === undefined && isInterruption(error)) throw error;
   await ctx.run(`give up ${claim.request.deployment}`, () => standDown(machine, claim, error));
   if (ending !== undefined) await revive(ctx, machine, ending);
   throw error;

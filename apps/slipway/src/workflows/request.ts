@@ -10,7 +10,7 @@ import {
   updateRequest,
 } from "../database/requests.ts";
 import { bringUp, resumeRelease, unpack, UNPACK_RETRY } from "./bring-up.ts";
-import { planCanary, rollOut } from "./canary.ts";
+import { planCanary, rollOut, withdrawCanary } from "./canary.ts";
 import { storedPlan } from "./long-requests.ts";
 import { shownStep, type Machine } from "./machine.ts";
 import { isInterruption, standDown, standing, until, whileFirst, type Claim } from "./precedence.ts";
@@ -77,7 +77,8 @@ export async function carryOut(
       });
     }
     try {
-      await prepareSwitch(ctx, machine, claim, next, hasCanary);
+      const isCanary = await prepareSwitch(ctx, machine, claim, next, hasCanary);
+      if (isCanary) return await switchToCanary(ctx, machine, claim);
       if (next !== "release") return await ctx.call(environmentActivate, environment, request);
     } catch (error) {
       if (!isInterruption(error)) throw error;
@@ -129,19 +130,25 @@ async function awaitTurn(
   return kind === "deploy" || plan?.image === undefined ? "none" : "fetch";
 }
 
+/** Returns true if the deployment has completed a rollout and still receives its share of the traffic. */
 async function prepareSwitch(
   ctx: Context,
   machine: Machine,
   claim: Claim,
   what: Preparation,
   hasCanary: boolean,
-): Promise<void> {
+): Promise<boolean> {
   const { database } = machine;
   const { id, deployment } = claim.request;
+  let hasTraffic = false;
   try {
-    if (what === "release") return await resumeRelease(ctx, machine, claim);
+    if (what === "release") {
+      await resumeRelease(ctx, machine, claim);
+      return false;
+    }
     const isCanary = hasCanary && (await planCanary(ctx, machine, claim));
     if (what === "start" || isCanary) await bringUp(ctx, machine, claim);
+    hasTraffic = isCanary;
     if (isCanary) await rollOut(ctx, machine, claim);
     if (what === "fetch") {
       // Pull the image before calling the exclusive handler, where retries and their backoff would delay later requests.
@@ -163,10 +170,35 @@ async function prepareSwitch(
         })),
       );
     });
+    return hasTraffic;
   } catch (error) {
-    await ctx.run("stand down", () => standDown(machine, claim, error));
-    throw error;
+    return stopInstances(ctx, machine, claim, error, hasTraffic);
   }
+}
+
+/** If the switch is interrupted, drains the canary outside the exclusive handler, so that the later request can proceed. */
+async function switchToCanary(ctx: Context, machine: Machine, claim: Claim): Promise<Activation> {
+  try {
+    return await ctx.call(environmentActivate, claim.environment, { ...claim.request, isCanary: true });
+  } catch (error) {
+    if (!isInterruption(error)) throw error;
+    return stopInstances(ctx, machine, claim, error, true);
+  }
+}
+
+/** Stops the instances that the request has started, and throws. Drains them first if they receive traffic as a canary. */
+async function stopInstances(
+  ctx: Context,
+  machine: Machine,
+  claim: Claim,
+  error: unknown,
+  hasTraffic: boolean,
+): Promise<never> {
+  const cause = hasTraffic
+    ? await withdrawCanary(ctx, machine, claim, error).catch((cancellation: unknown) => cancellation)
+    : error;
+  await ctx.run("stand down", () => standDown(machine, claim, cause));
+  throw cause;
 }
 
 /**
