@@ -62,18 +62,32 @@ export interface RegionEvidence extends Comparison {
   readonly region: string;
 }
 
-export interface RegionCounts {
-  readonly region: string;
+/** The requests of both versions in a period. */
+interface Period {
   readonly live: TrafficCounts;
   readonly canary: TrafficCounts;
+  /** The time during which the canary received requests. */
+  measuredMs: number;
+}
+
+export interface RegionCounts extends Period {
+  readonly region: string;
+  /**
+   * The latest period after the step's duration, during a pause or a wait. It is also compared on its own, because the earlier
+   * requests would dilute a failure that begins late.
+   */
+  recent?: Period;
 }
 
 /** The new requests of one step in one region. */
-export interface Measurement extends RegionCounts {
+export interface Measurement extends Period {
+  readonly region: string;
   /** See `stepId`. */
   readonly step: string;
-  measuredMs: number;
 }
+
+/** The shortest length of `RegionCounts.recent`. In a shorter period, a single stall could cause a rollback. */
+const RECENT_MS_MIN = 300_000;
 
 /** Returns the steps of a rollout. Each region goes through all configured steps before the next region starts. */
 export function stepsOf({ steps }: CanarySettings, regions: readonly string[]): readonly CanaryStep[] {
@@ -118,21 +132,33 @@ export function addMeasurement(deployment: string, canary: Canary, more: Measure
     step.measuredAt = now;
   }
   const { counts = [] } = step;
-  const sum = counts.find((each) => each.region === region) ?? {
-    region,
-    live: emptyCounts(),
-    canary: emptyCounts(),
-  };
-  const progress = Math.min(1, step.measuredMs / step.durationMs);
+  const sum: RegionCounts = counts.find((each) => each.region === region) ?? { region, ...emptyPeriod() };
+  const { durationMs } = step;
+  const recentMs = Math.max(durationMs, RECENT_MS_MIN);
+  // The late requests of the previous step are mostly slow ones, so they must not be compared on their own.
+  if (index === canary.current && sum.measuredMs >= durationMs) {
+    if (sum.recent === undefined || sum.recent.measuredMs >= recentMs) sum.recent = emptyPeriod();
+    addPeriod(sum.recent, more);
+  }
   // The canary has already warmed up in the regions that have completed their steps.
-  for (const version of ["live", "canary"] as const)
-    addCounts(sum[version], region === step.region ? withoutWarmUp(more[version], progress) : more[version]);
+  const warm = (version: TrafficCounts): TrafficCounts =>
+    region === step.region ? withoutWarmUp(version, step.measuredMs / durationMs) : version;
+  addPeriod(sum, { ...more, live: warm(more.live), canary: warm(more.canary) });
   step.counts = counts.includes(sum) ? counts : [...counts, sum];
   // Compare all regions again, because the verdicts depend on the progress.
-  step.evidence = step.counts.map((each) => ({
-    region: each.region,
-    ...compareVersions(each.live, each.canary, canary.limits, progress),
-  }));
+  step.evidence = step.counts.map((each) => {
+    const { recent } = each;
+    // A region that has completed its steps makes progress even while the step's own region has no traffic.
+    const progress = Math.max(step.measuredMs, each.measuredMs) / durationMs;
+    const whole = {
+      region: each.region,
+      ...compareVersions(each.live, each.canary, canary.limits, progress),
+    };
+    if (recent === undefined || whole.verdict === "unhealthy") return whole;
+    const late = compareVersions(recent.live, recent.canary, canary.limits, recent.measuredMs / recentMs);
+    const reason = `This comparison covers the most recent requests. ${late.reason}`;
+    return late.verdict === "unhealthy" ? { ...whole, ...late, reason } : whole;
+  });
   const failed = step.evidence.find(({ verdict }) => verdict === "unhealthy");
   if (failed === undefined) return;
   const percent =
@@ -143,6 +169,16 @@ export function addMeasurement(deployment: string, canary: Canary, more: Measure
     "rolled-back",
     `The canary was rolled back, because it was unhealthy in ${failed.region} at ${percent}%. ${failed.reason}`,
   );
+}
+
+export function emptyPeriod(): Period {
+  return { live: emptyCounts(), canary: emptyCounts(), measuredMs: 0 };
+}
+
+function addPeriod(sum: Period, more: Period): void {
+  addCounts(sum.live, more.live);
+  addCounts(sum.canary, more.canary);
+  sum.measuredMs += more.measuredMs;
 }
 
 /** Returns the comparison that decides whether a step is complete. */

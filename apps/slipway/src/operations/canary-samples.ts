@@ -1,6 +1,6 @@
 import { runningCanary, writeCanary } from "../database/canaries.ts";
-import { addMeasurement, deploymentOfStep, type Measurement } from "../model/canary.ts";
-import { addCounts, emptyCounts, type TrafficSample } from "../model/traffic-counts.ts";
+import { addMeasurement, deploymentOfStep, emptyPeriod, type Measurement } from "../model/canary.ts";
+import { addCounts, type TrafficSample } from "../model/traffic-counts.ts";
 import type { Core } from "./core.ts";
 
 /** The most time that one arrival of canary requests adds to a step. The rest of a longer gap counts as not measured. */
@@ -37,13 +37,7 @@ export class CanarySamples {
       if (sample.canary === undefined) continue;
       const { step, region, deployment } = sample.canary;
       const key = `${step} ${region}`;
-      const sum = this.#waiting.get(key) ?? {
-        step,
-        region,
-        live: emptyCounts(),
-        canary: emptyCounts(),
-        measuredMs: 0,
-      };
+      const sum = this.#waiting.get(key) ?? { step, region, ...emptyPeriod() };
       this.#waiting.set(key, sum);
       const isCanary = deployment === deploymentOfStep(step);
       addCounts(isCanary ? sum.canary : sum.live, sample);

@@ -78,6 +78,30 @@ describe("a canary rollout", () => {
     assert.match((await test.own.view(test.next)).summary, /unhealthy in fra at 50%/);
   });
 
+  it("rolls back for a completed region while the current region has no traffic", async () => {
+    await using test = await open({ regions: ["fra", "iad"] });
+    const { world, own, next } = test;
+    await own.serve(6);
+    for (let round = 0; round < 3; round++) {
+      const samples = own.samples().filter(({ canary }) => canary.region === "fra");
+      for (const each of samples) if (each.canary.deployment === next) each.clientErrors = each.requests;
+      await own.report(samples);
+      await world.advance("10s");
+    }
+    assert.match((await own.view(next)).summary, /unhealthy in fra at 50%.*client errors/);
+  });
+
+  it("detects a failure that begins late in a long pause", async () => {
+    await using test = await open();
+    const { own, next } = test;
+    await own.canaries.act("pause", next, ADA);
+    await own.serve(3, { requests: 20_000 });
+    await own.serve(31);
+    assert.equal((await own.view(next)).state, "paused");
+    await own.serve(2, BAD);
+    assert.match((await own.view(next)).summary, /rolled back.*most recent requests.*server errors/);
+  });
+
   it("counts a late sample for its own step, where it can still cause a rollback", async () => {
     await using test = await open();
     const { own, next } = test;
