@@ -160,7 +160,7 @@ export function sumByInterval(samples: readonly TrafficSample[], stepMs: number)
   const sums = new Map<string, TrafficSample>();
   for (const sample of samples) {
     const { environment, isFallback } = sample;
-    if (isFallback === true) continue;
+    if (isFallback === true || sample.requests === 0) continue;
     const at = sample.at - (sample.at % stepMs);
     const key = `${environment} ${at}`;
     const sum = sums.get(key) ?? { environment, at, ...emptyCounts() };

@@ -127,6 +127,12 @@ export function compareVersions(
     return result("not-enough-data", "Latency is not measured until the canary has warmed up.");
   if (canary.serverErrors * 2 > canary.requests)
     return result("not-enough-data", "Both versions fail most requests, so the comparison is inconclusive.");
+  // A request that hangs is not an error until it times out, so wait for its result.
+  const waiting = { live: inFlightShare(live), canary: inFlightShare(canary) };
+  if (increaseOf(waiting.live, waiting.canary) > errorIncrease / 100) {
+    const finding = `The canary has not responded to ${shareText(waiting.canary)} yet, and the live version to ${shareText(waiting.live)}.`;
+    return result("not-enough-data", finding);
+  }
   return result("healthy", "The canary's error rates and latency are within the limits.");
 }
 
@@ -219,6 +225,11 @@ function evidenceAgainst(increase: number, live: Share, canary: Share): number {
 function divergence({ count, of }: Share, expected: number): number {
   const term = (seen: number, share: number): number => (seen === 0 ? 0 : seen * Math.log(seen / of / share));
   return term(count, expected) + term(of - count, 1 - expected);
+}
+
+function inFlightShare({ requests, inFlight = 0 }: TrafficCounts): Share {
+  const count = Math.max(0, inFlight); // The sum can be negative if a crash has lost samples.
+  return { count, of: requests + count };
 }
 
 function shareAbove({ requests, latency }: TrafficCounts, bucket: number): Share {

@@ -16,6 +16,11 @@ export interface TrafficCounts {
   serverErrors: number;
   /** The number of requests in each latency bucket. Empty buckets at the end may be omitted. */
   readonly latency: number[];
+  /**
+   * The change in the number of requests that were sent to an instance and are not in `requests` yet. It can be negative. The
+   * sum over all samples is the number of requests in flight. Set only for a route with a canary.
+   */
+  inFlight?: number;
 }
 
 /** Requests to one environment in the interval that starts at `at`. Several samples of the same interval add up. */
@@ -71,6 +76,7 @@ export function addCounts(sum: TrafficCounts, more: TrafficCounts): void {
   sum.requests += more.requests;
   sum.clientErrors += more.clientErrors;
   sum.serverErrors += more.serverErrors;
+  if (more.inFlight !== undefined) sum.inFlight = (sum.inFlight ?? 0) + more.inFlight;
   for (let bucket = 0; bucket < more.latency.length; bucket++)
     sum.latency[bucket] = (sum.latency[bucket] ?? 0) + (more.latency[bucket] ?? 0);
 }

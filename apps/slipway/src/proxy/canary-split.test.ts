@@ -155,6 +155,26 @@ describe("a route with a canary", () => {
       assert.deepEqual(history(), [[1, 0]]);
     });
 
+  it("reports the requests that a version has not responded to, without adding them to the history", async () => {
+    const hanging = [];
+    await serve("fra", LIVE);
+    await serve("fra", CANARY, (_, response) => hanging.push(response));
+    route({ fra: 100 });
+    const responses = [get(), get()];
+    await until(() => hanging.length === 2);
+    const samples = [...harness.edge.takeSamples()];
+    const inFlightAt = (deployment) =>
+      samples
+        .filter(({ canary }) => canary.deployment === deployment)
+        .reduce((sum, { inFlight = 0 }) => sum + inFlight, 0);
+    assert.deepEqual([inFlightAt(CANARY), sumByInterval(samples, 1)], [2, []]);
+    hanging[0].end();
+    hanging[1].destroy(); // The live version serves the retry.
+    await Promise.all(responses);
+    samples.push(...harness.edge.takeSamples());
+    assert.deepEqual([inFlightAt(CANARY), inFlightAt(LIVE)], [0, 0]);
+  });
+
   it("does not repeat a POST request that the canary dropped", async () => {
     await serve("fra", LIVE);
     await serve("fra", CANARY, ({ socket }) => socket.destroy());

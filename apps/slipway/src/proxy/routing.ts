@@ -184,6 +184,7 @@ export class Routing {
     const { target, passage, leave } = parts;
     let hasFailed = true;
     this.#choice.loads.begin(target);
+    this.#traffic.countAttempt(call);
     try {
       const outcome = await attempt(parts);
       hasFailed = outcome.kind === "failed" || call.status >= SERVER_ERROR;

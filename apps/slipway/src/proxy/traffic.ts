@@ -25,6 +25,8 @@ export interface Measured {
   status: number;
   /** The version that the request counts for. Undefined unless its route has a canary. */
   canary: SampleVersion | undefined;
+  /** The version at which the request is counted as in flight. */
+  inFlightAt: SampleVersion | undefined;
 }
 
 /** Tracks the last request of each host name, and counts responses by environment until Slipway takes the counts. */
@@ -47,6 +49,7 @@ export class Traffic {
   /** Counts a request with an HTTP status. Only the first call for a request has an effect. Allocates once per sample. */
   count(request: Measured, status: number): void {
     request.status ||= status;
+    this.#moveInFlight(request, undefined);
     this.#add(request, status, false);
     request.environment = undefined;
   }
@@ -56,8 +59,31 @@ export class Traffic {
     this.#add(request, UNAVAILABLE, true);
   }
 
+  /** Counts a request as in flight at its version, until its next attempt or `count`. Has no effect without a canary. */
+  countAttempt(request: Measured): void {
+    this.#moveInFlight(request, request.canary);
+  }
+
+  #moveInFlight(request: Measured, to: SampleVersion | undefined): void {
+    const { environment, inFlightAt: from } = request;
+    if (environment === undefined) return;
+    if (from !== undefined) this.#addInFlight(environment, from, -1);
+    if (to !== undefined) this.#addInFlight(environment, to, 1);
+    request.inFlightAt = to;
+  }
+
+  #addInFlight(environment: string, version: SampleVersion, change: number): void {
+    const sample = this.#sampleOf(environment, version, false);
+    sample.inFlight = (sample.inFlight ?? 0) + change;
+  }
+
   #add({ environment, canary, arrivedAt, headersAt }: Measured, status: number, isFallback: boolean): void {
     if (environment === undefined) return;
+    const sample = this.#sampleOf(environment, canary, isFallback);
+    countRequest(sample, status, (headersAt || performance.now()) - arrivedAt);
+  }
+
+  #sampleOf(environment: string, canary: SampleVersion | undefined, isFallback: boolean): TrafficSample {
     const at = Math.floor(Date.now() / SAMPLE_MS) * SAMPLE_MS;
     const key = keyOf(environment, canary, isFallback);
     let sample = this.#current.get(key);
@@ -73,7 +99,7 @@ export class Traffic {
       this.#current.set(key, sample);
       this.#waiting.push(sample);
     }
-    countRequest(sample, status, (headersAt || performance.now()) - arrivedAt);
+    return sample;
   }
 
   /** Removes and returns the oldest samples. */

@@ -319,6 +319,7 @@ export class VisitorServer implements Front {
       headersAt: 0,
       status: 0,
       canary: undefined,
+      inFlightAt: undefined,
       split: undefined,
     };
   }

@@ -102,6 +102,31 @@ describe("a canary rollout", () => {
     assert.match((await own.view(next)).summary, /rolled back.*most recent requests.*server errors/);
   });
 
+  for (const [outcome, errors, state] of [
+    ["time out", 100, "rolled-back"],
+    ["succeed", 0, "running"],
+  ]) {
+    it(`waits for requests that hang at the canary and later ${outcome}`, async () => {
+      await using test = await open();
+      const { world, own, next } = test;
+      const report = async (inFlight, load?) => {
+        const [live, canary] = own.samples(load);
+        await own.report([live, { ...canary, inFlight }]);
+        await world.advance("10s");
+      };
+      for (let round = 0; round < 4; round++) await report(25);
+      assert.match(
+        (await own.view(next)).summary,
+        /^Not enough data\. The canary has not responded to 100 of 2100/,
+      );
+      await report(-100, { errors: { fra: errors } });
+      assert.deepEqual(
+        [(await own.view(next)).state, own.split?.percent.fra],
+        [state, errors === 0 ? 50 : undefined],
+      );
+    });
+  }
+
   it("counts a late sample for its own step, where it can still cause a rollback", async () => {
     await using test = await open();
     const { own, next } = test;
