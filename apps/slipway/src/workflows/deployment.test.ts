@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { World } from "../testing/world.ts";
+import { DesiredState } from "./desired-state.ts";
 
 const HOST = "shop.localhost";
 
@@ -31,6 +32,23 @@ describe("a deployment", () => {
     assert.deepEqual(world.machine.regions[0].history, [[first], [first, second], [second]]);
     assert.equal(await world.statusOf(first), "stopped");
     assert.equal((await world.production()).live, second);
+  });
+
+  it("retries the switch if the routes could not be applied", async () => {
+    await using world = await World.open();
+    const { edge, recorder } = world.machine;
+    world.machine.desired = new DesiredState({ ...world.machine, onWarning() {} });
+    const route = edge.route.bind(edge);
+    let failures = 0;
+    edge.route = (host, wanted) => {
+      if (host === HOST && wanted.deployment !== undefined && failures++ === 0)
+        throw new Error("unavailable");
+      route(host, wanted);
+    };
+    const id = await world.deploy();
+    await world.advance("1m");
+    assert.equal(edge.routes.get(HOST)?.deployment, id);
+    assert.equal(recorder.steps.filter((step) => step === `${id}: switch`).length, 2);
   });
 
   it("waits for its source, and polls for it if no notification arrives", async () => {

@@ -41,6 +41,8 @@ export class DesiredState {
   #running: Promise<void> = Promise.resolve();
   /** The pass that starts when `#running` has finished. All calls to `apply` until then share this pass. */
   #next: Promise<void> | undefined = undefined;
+  /** The reason why the last pass failed, if it did. */
+  #failure: string | undefined = undefined;
   /** The host names that had a route in the last update of the edge proxy. */
   readonly #told = new Set<string>();
 
@@ -53,12 +55,22 @@ export class DesiredState {
   apply(): Promise<void> {
     this.#next ??= this.#running.then(() => {
       this.#next = undefined;
-      this.#running = this.#pass().catch((error: unknown) => {
-        this.#parts.onWarning(`Could not apply a change to the regions and the edge proxy: ${String(error)}`);
-      });
+      this.#running = this.#pass().then(
+        () => void (this.#failure = undefined),
+        (error: unknown) => {
+          this.#failure = `Could not apply a change to the regions and the edge proxy: ${String(error)}`;
+          this.#parts.onWarning(this.#failure);
+        },
+      );
       return this.#running;
     });
     return this.#next;
+  }
+
+  /** Like `apply`, but rejects if the pass has failed, so that a step is retried instead of reporting success. */
+  async applyOrThrow(): Promise<void> {
+    await this.apply();
+    if (this.#failure !== undefined) throw new Error(this.#failure);
   }
 
   async #pass(): Promise<void> {

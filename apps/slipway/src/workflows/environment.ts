@@ -161,7 +161,7 @@ function switchVisitors(
     const activation = await machine.database.change((change) =>
       activate(change, ctx.key, request, machine.clock.now()),
     );
-    await machine.desired.apply();
+    await machine.desired.applyOrThrow();
     lagging = await untilSwitched(machine, { environment: ctx.key, request }, activation, signal);
     return activation;
   });
