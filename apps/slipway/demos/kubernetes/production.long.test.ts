@@ -182,7 +182,7 @@ async function canary(scene, { responses }) {
   await client.canary(id, "promote");
   await awaitReplaced(scene, "shop", old, 2);
   const versions = new Set(responses.call.map(({ version }) => version));
-  stage.see("The calls from front to shop have followed the switch.", [...versions].toSorted(), ["1", "2"]);
+  stage.see("The calls from front to shop have followed the switch.", versions, new Set(["1", "2"]));
 }
 
 async function deleteSlipway(scene) {
