@@ -156,16 +156,25 @@ export const AREAS: readonly Area[] = [
   },
   {
     name: "slipway-kubernetes",
-    minutes: 13,
+    minutes: 11,
     paths: [
       `${SLIPWAY}runtimes/kubernetes/`,
       `${SLIPWAY}proxy/replica/`,
       "apps/slipway/demos/kubernetes/",
       "apps/slipway/test-servers/kubernetes",
       "deploy/helm/holdfast/",
-      "deploy/helm/slipway/",
     ],
     dependsOn: [`${SLIPWAY}workflows/`, `${SLIPWAY}images/`],
+  },
+  {
+    name: "slipway-production",
+    minutes: 9,
+    paths: [
+      "deploy/helm/slipway/",
+      "apps/slipway/demos/kubernetes/chart.",
+      "apps/slipway/demos/kubernetes/production",
+    ],
+    dependsOn: [`${SLIPWAY}proxy/`, `${SLIPWAY}runtimes/kubernetes/`, "apps/slipway/test-servers/kubernetes"],
   },
 ];
 
