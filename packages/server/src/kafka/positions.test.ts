@@ -8,67 +8,58 @@ import { loadPositions } from "./positions.ts";
 import { consumptionOf } from "./properties.ts";
 import { FAILURES_KEPT, progressOf, START } from "./stored.ts";
 
-for (const recordsBeforeCrash of [0, 1, 2])
-  it(`reports the changed offsets of an old and an added partition after a crash at record ${recordsBeforeCrash}`, async () => {
-    const documents = new Map();
-    const store = ({ key, text }) => documents.set(documentKey(key), { text });
-    const { start, failures } = progressOf("sub_1");
-    store(start.change(START, { final: { topicId: "t", offsets: ["2"], isCommitted: true } }));
-    let records = 0;
-    const engine = {
-      tables: { documents },
-      now: () => 0,
-      whenDurable: (done) => done(),
-      propose(_body, changes) {
-        if (records++ === recordsBeforeCrash) throw new Error("crash");
-        for (const change of changes) store(change);
-        return Promise.resolve({ ok: true });
-      },
-    };
-    const consumption = consumptionOf({ "group.id": "g" });
-    const parts = { engine, subscription: { id: "sub_1", topic: "orders" }, onFailure() {} };
-    const session = {
-      ...parts,
-      client: { committed: async () => [5n, 7n], offsets: async () => [0n, 0n] },
-      layout: { id: "t", leaders: [1, 1] },
-      delivery: new Delivery(parts, consumption),
-      signal: new AbortController().signal,
-    };
-    const load = () => loadPositions(session, consumption, () => false);
-    await assert.rejects(load(), /crash/);
-    assert.deepEqual(await load(), [5n, 7n]);
-    const stored = Array.from(
-      { length: FAILURES_KEPT },
-      (_, name) => failures.get(engine.tables, name) ?? [],
-    );
-    assert.deepEqual(new Set(stored.flat().map(({ partition }) => partition)), new Set([0, 1]));
-  });
-
-it("reports no changed offset if retention advances while an added partition starts", async () => {
+/** The previous subscription stopped at offset 2 of two partitions. The topic now has three. */
+function prepare(topicId, committed, recordsBeforeCrash = -1) {
   const documents = new Map();
   const store = ({ key, text }) => documents.set(documentKey(key), { text });
   const { start, failures } = progressOf("sub_1");
-  store(start.change(START, { final: { topicId: "t", offsets: ["2"], isCommitted: true } }));
+  store(start.change(START, { final: { topicId: "t", offsets: ["2", "2"], isCommitted: true } }));
+  let records = 0;
   const engine = {
     tables: { documents },
     now: () => 0,
     whenDurable: (done) => done(),
     propose(_body, changes) {
+      if (records++ === recordsBeforeCrash) throw new Error("crash");
       for (const change of changes) store(change);
       return Promise.resolve({ ok: true });
     },
   };
   const consumption = consumptionOf({ "group.id": "g" });
   const parts = { engine, subscription: { id: "sub_1", topic: "orders" }, onFailure() {} };
-  let earliest = 0n;
   const session = {
     ...parts,
-    client: { committed: async () => [2n, -1n], offsets: async () => [0n, earliest++] },
-    layout: { id: "t", leaders: [1, 1] },
+    client: { committed: async () => committed, offsets: async () => [0n, 0n, 0n] },
+    layout: { id: topicId, leaders: [1, 1, 1] },
     delivery: new Delivery(parts, consumption),
     signal: new AbortController().signal,
   };
-  assert.deepEqual(await loadPositions(session, consumption, () => false), [2n, 0n]);
-  const stored = Array.from({ length: FAILURES_KEPT }, (_, name) => failures.get(engine.tables, name) ?? []);
-  assert.deepEqual(stored.flat(), []);
+  const stored = () =>
+    Array.from({ length: FAILURES_KEPT }, (_, name) => failures.get(engine.tables, name) ?? []);
+  return {
+    load: () => loadPositions(session, consumption, () => false),
+    failedPartitions: () =>
+      new Set(
+        stored()
+          .flat()
+          .map(({ partition }) => partition),
+      ),
+  };
+}
+
+for (const recordsBeforeCrash of [0, 1, 2, 3])
+  it(`follows the group only backward and reports both changes, with a crash at record ${recordsBeforeCrash}`, async () => {
+    const { load, failedPartitions } = prepare("t", [5n, 1n, 7n], recordsBeforeCrash);
+    await assert.rejects(load(), /crash/);
+    assert.deepEqual([await load(), failedPartitions()], [[2n, 1n, 0n], new Set([0, 1])]);
+  });
+
+it("reports nothing if the group's offsets are unchanged or have expired", async () => {
+  const { load, failedPartitions } = prepare("t", [2n, -1n, -1n]);
+  assert.deepEqual([await load(), failedPartitions()], [[2n, 2n, 0n], new Set()]);
+});
+
+it("reads a recreated topic from its start, whatever offsets the group has", async () => {
+  const { load, failedPartitions } = prepare("new", [4n, 1n, 7n]);
+  assert.deepEqual([await load(), failedPartitions()], [[0n, 0n, 0n], new Set([0, 1])]);
 });

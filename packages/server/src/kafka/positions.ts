@@ -2,7 +2,7 @@
 
 import type { Delivery, DeliveryParts, Place } from "./delivery.ts";
 import type { Consumption } from "./properties.ts";
-import { progressOf, START } from "./stored.ts";
+import { progressOf, START, type Start } from "./stored.ts";
 import type { TopicClient, TopicLayout } from "./topic-client.ts";
 
 export type Session = Pick<DeliveryParts, "engine" | "subscription"> & {
@@ -22,11 +22,13 @@ export async function loadPositions(
   isCreating: () => boolean,
 ): Promise<bigint[]> {
   const { engine, subscription, client, layout, delivery, signal } = session;
-  const { positions } = progressOf(subscription.id);
+  const { positions, start } = progressOf(subscription.id);
   if (positions.get(engine.tables, 0) === undefined) {
-    const places = await firstPlaces(session, consumption, isCreating);
-    // The failures come first. A crash in between then repeats a failure instead of losing it.
-    await noteChangedOffsets(session, places);
+    const { since, final } = start.get(engine.tables, START) ?? {};
+    const places =
+      final === undefined
+        ? await firstPlaces(session, consumption, since, isCreating)
+        : await inheritedPlaces(session, final);
     await delivery.moveTo(places, signal);
   }
   const stored = layout.leaders.map((_, partition) => positions.get(engine.tables, partition));
@@ -35,13 +37,13 @@ export async function loadPositions(
   const added: Place[] = [];
   const offsets: bigint[] = [];
   for (const [partition, position] of stored.entries()) {
-    const start = { topicId: layout.id, partition, offset: earliest[partition] ?? 0n };
-    offsets.push(position?.topicId === layout.id ? BigInt(position.next) : start.offset);
-    if (position === undefined) added.push(start);
+    const first = { topicId: layout.id, partition, offset: earliest[partition] ?? 0n };
+    offsets.push(position?.topicId === layout.id ? BigInt(position.next) : first.offset);
+    if (position === undefined) added.push(first);
     else if (position.topicId !== layout.id) {
       const reason =
         "The topic was recreated. Records that the old topic had from this offset on were not read";
-      await delivery.skip(BigInt(position.next), start, reason, signal);
+      await delivery.skip(BigInt(position.next), first, reason, signal);
     }
   }
   if (added.length > 0) await delivery.moveTo(added, signal);
@@ -49,51 +51,49 @@ export async function loadPositions(
   return offsets;
 }
 
-/** Returns the start of each partition for a new subscription. An inherited place can belong to an earlier topic. */
+/** Returns the start of each partition for a subscription without a predecessor. */
 async function firstPlaces(
-  { engine, client, layout, subscription }: Session,
+  { client, layout, subscription }: Session,
   { groupId }: Consumption,
+  since: number | undefined,
   isCreating: () => boolean,
 ): Promise<Place[]> {
-  const { since, final } = progressOf(subscription.id).start.get(engine.tables, START) ?? {};
-  // After a failed final commit, a reset cannot be distinguished from outdated offsets or from those of another consumer.
-  const committed =
-    groupId === undefined || final?.isCommitted === false ? [] : await client.committed(layout);
+  const committed = groupId === undefined ? [] : await client.committed(layout);
   // If any offset is known, a partition without one was added later.
-  const startsAtEnd = since !== undefined && final === undefined && !committed.some((offset) => offset >= 0n);
+  const startsAtEnd = since !== undefined && !committed.some((offset) => offset >= 0n);
   const bounds = await client.offsets(startsAtEnd ? "latest" : "earliest");
   // If the topic's end could not be read during the request that created the subscription, it is found by timestamp.
   const isLate = since !== subscription.createdAt || !isCreating();
   const byTime = startsAtEnd && isLate ? await client.offsets(since) : [];
   return layout.leaders.map((_, partition) => {
-    const [inherited, ofGroup = -1n] = [final?.offsets[partition], committed[partition]];
-    // The group's offset differs from the inherited one only if someone has changed it since the final commit.
-    if (final !== undefined && inherited !== undefined && (ofGroup < 0n || ofGroup === BigInt(inherited)))
-      return { topicId: final.topicId, partition, offset: BigInt(inherited) };
-    const offset = [ofGroup, byTime[partition] ?? -1n].find((each) => each >= 0n) ?? bounds[partition] ?? 0n;
-    return { topicId: layout.id, partition, offset };
+    const known = [committed[partition] ?? -1n, byTime[partition] ?? -1n].find((each) => each >= 0n);
+    return { topicId: layout.id, partition, offset: known ?? bounds[partition] ?? 0n };
   });
 }
 
 /**
- * Records each partition that does not start at its inherited position. The change may be unintended: after a restore, the
- * group has the offsets that this server committed after the backup.
+ * Returns the places at which the previous subscription stopped. They can belong to an earlier topic. The group's offsets
+ * can move a place back but never forward, because after a restore they include records that the restored state lacks.
+ *
+ * Each difference is stored as a failure before the caller stores the places, so a crash can repeat a failure but not lose it.
  */
-async function noteChangedOffsets(session: Session, places: readonly Place[]): Promise<void> {
-  const { engine, subscription, client, delivery, signal } = session;
-  const { final } = progressOf(subscription.id).start.get(engine.tables, START) ?? {};
-  if (final === undefined) return;
-  const earliest = await client.offsets("earliest");
-  for (const place of places) {
-    // A partition that was added in between would start at its first record. None of its records can be read again, and
-    // `skipGaps` reports an offset before its first record.
-    const isAdded = final.offsets[place.partition] === undefined;
-    const inherited = BigInt(final.offsets[place.partition] ?? earliest[place.partition] ?? 0n);
-    if (isAdded ? place.offset <= inherited : place.offset === inherited) continue;
-    const effect = place.offset > inherited ? "were skipped" : "are read again";
-    const reason = `Reading would have continued at this offset, but the group's offset has changed to ${place.offset}. The records in between ${effect}`;
-    await delivery.noteFailure(place.partition, inherited, reason, signal);
+async function inheritedPlaces(
+  { client, layout, delivery, signal }: Session,
+  { topicId, offsets, isCommitted }: NonNullable<Start["final"]>,
+): Promise<Place[]> {
+  // After a failed final commit, a reset cannot be distinguished from outdated offsets.
+  const committed = isCommitted && topicId === layout.id ? await client.committed(layout) : [];
+  const places: Place[] = [];
+  for (const [partition, text] of offsets.slice(0, layout.leaders.length).entries()) {
+    const [stored, ofGroup = -1n] = [BigInt(text), committed[partition]];
+    const isReset = ofGroup >= 0n && ofGroup < stored;
+    places.push({ topicId, partition, offset: isReset ? ofGroup : stored });
+    if (!isReset && ofGroup <= stored) continue;
+    const effect = isReset ? "are read again" : "are not skipped. To skip them, use a new group.id";
+    const reason = `The previous subscription stopped at this offset, but the group's offset has changed to ${ofGroup}. The records in between ${effect}`;
+    await delivery.noteFailure(partition, stored, reason, signal);
   }
+  return places;
 }
 
 /** Moves the partitions of `node` whose offsets no longer exist to the nearest offset that does, and records each gap. */

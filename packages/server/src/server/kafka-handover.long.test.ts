@@ -146,16 +146,16 @@ describe("the start of a Kafka subscription", { skip: lacksKafka() }, () => {
     assert.match((await detail()).failures[0].message, /changed to 1\b.*read again/);
   });
 
-  it("records a failure if the group's offset is ahead of the stored position", async (t) => {
+  it("skips nothing and records a failure if the group's offset is ahead of the stored position", async (t) => {
     const { topic, create, remove, produce, begin, expectInputs } = await prepare(t);
     await remove(await begin());
     await produce(3, 4);
     await reset(topic, topic, 3n);
     const detail = await create();
-    await expectInputs(1, 2, 4);
+    await expectInputs(1, 2, 3, 4);
     const [{ offset, message }] = (await detail()).failures;
     assert.equal(offset, "2");
-    assert.match(message, /changed to 3\b.*skipped/);
+    assert.match(message, /changed to 3\b.*not skipped/);
   });
 
   it("warns again if a deletion passes on offsets that are still not committed", async (t) => {
