@@ -94,6 +94,7 @@ describe("a page whose submission has failed", () => {
     await stale.sendMessage({ text: "Hello" });
     await until(async () => (await harness.latest()).version === 2);
     await (await harness.tab()).sendMessage({ text: "Hi", messageId: stale.messages[0].id });
+    await stale.holdfast.messages("c1");
     await stale.sendMessage();
     assert.match(stale.error.message, /was edited or removed/);
     assert.deepEqual([(await harness.tab()).shown, harness.runs], [PAID, ["pay"]]);
@@ -118,6 +119,19 @@ describe("a page whose submission has failed", () => {
     assert.deepEqual(shown, ["Hi", "[wallet output-available]", "Next", "Done."]);
     assert.equal(messages[1].parts.at(-1).output, "charged");
   });
+});
+
+it("does not resume the answer to a question that the page does not show", async () => {
+  await using harness = await open(scriptedModel(["One."], ["Two."]));
+  const other = await harness.tab();
+  await other.sendMessage({ text: "First" });
+  const tab = await harness.tab();
+  await other.sendMessage({ text: "Second" });
+  await tab.resumeStream();
+  assert.deepEqual(
+    [tab.shown, tab.error?.message],
+    [["First", "One."], "The chat has later messages. Reload the chat."],
+  );
 });
 
 describe("the history", () => {

@@ -88,8 +88,14 @@ async function perform(
       const entries = await readEntries(client, chat, chatId);
       return Response.json({ messages: messagesOf(entries), version: entries.length });
     }
-    case "latest":
-      return Response.json(await call(client, chat.latest, chatId));
+    case "latest": {
+      const latest = await call(client, chat.latest, chatId);
+      const { version = latest.version } = action;
+      const added = version < latest.version ? await readEntries(client, chat, chatId, version) : [];
+      // The page would show the answer under a different question.
+      if (!added.some(({ role }) => role === "user")) return Response.json(latest);
+      return new Response("The chat has later messages. Reload the chat.", { status: 409 });
+    }
     case "submit":
       return Response.json({ invocationId: await submit(action.submission) });
     case "stop": {
@@ -115,10 +121,15 @@ function call<Args extends readonly unknown[], Output>(
   return client.call(handler, ...(args as never)) as Promise<Output>;
 }
 
-async function readEntries(client: ChatClient, chat: ChatDefinition, chatId: string): Promise<UIMessage[]> {
+async function readEntries(
+  client: ChatClient,
+  chat: ChatDefinition,
+  chatId: string,
+  from = 0,
+): Promise<UIMessage[]> {
   const entries: UIMessage[] = [];
   for (;;) {
-    const page = await call(client, chat.entries, chatId, entries.length);
+    const page = await call(client, chat.entries, chatId, from + entries.length);
     if (page.length === 0) return entries;
     entries.push(...page);
   }

@@ -47,14 +47,17 @@ class RejectedError extends Error {}
 export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implements ChatTransport<Message> {
   readonly resumeStreamIsReplay = true;
   readonly #options: ChatTransportOptions;
-  /** The version of the history that `messages` returned, by chat. */
+  /** The version of the history that `messages` returned, by chat. A submission removes it. */
   readonly #versions = new Map<string, number>();
   /** The submission that is being answered, by chat. */
   readonly #submissions = new Map<string, Submission>();
   /** The IDs of the user messages whose submission the route has not confirmed. */
   readonly #unsent = new Set<string>();
-  /** The JSON of the last user message that was loaded or submitted, by chat. It distinguishes a retry from an edit. */
-  readonly #lastMessages = new Map<string, string>();
+  /**
+   * By chat, the JSON of the last submitted user message, and of the last one in each history that was loaded since. The page
+   * may show any of them. They distinguish a retry from an edit.
+   */
+  readonly #lastMessages = new Map<string, Set<string>>();
 
   constructor(options: ChatTransportOptions = {}) {
     this.#options = options;
@@ -68,7 +71,8 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     );
     this.#versions.set(chatId, stored.version);
     const last = stored.messages.findLast(({ role }) => role === "user");
-    if (last !== undefined) this.#lastMessages.set(chatId, JSON.stringify(last));
+    const known = this.#lastMessages.get(chatId) ?? new Set();
+    if (last !== undefined) this.#lastMessages.set(chatId, known.add(JSON.stringify(last)));
     return stored.messages;
   }
 
@@ -83,7 +87,8 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     for (const { id } of messages) this.#unsent.add(id);
     // A submission can be accepted although its response is lost.
     if (submission.type !== "respond")
-      this.#lastMessages.set(options.chatId, JSON.stringify(submission.message));
+      this.#lastMessages.set(options.chatId, new Set([JSON.stringify(submission.message)]));
+    this.#versions.delete(options.chatId);
     this.#submissions.set(options.chatId, submission);
     const { invocationId } = await this.#json<{ invocationId: string }>(options, {
       type: "submit",
@@ -99,6 +104,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     this.#submissions.delete(caller.chatId);
     const { invocationId, message, version, isUnfinished } = await this.#json<Latest>(caller, {
       type: "latest",
+      version: this.#versions.get(caller.chatId),
     });
     const stored = message?.role === "assistant" ? chunksOf(message) : [];
     // This reason keeps `useChat` from retrying the answer automatically.
@@ -176,7 +182,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
 function submissionOf(
   { trigger, messageId, messages }: SendOptions<UIMessage>,
   unsentIds: ReadonlySet<string>,
-  lastMessageJson: string | undefined,
+  lastMessages: ReadonlySet<string> | undefined,
 ): Submission {
   const message = messages.at(-1);
   if (message === undefined) throw new Error("The chat has no message to submit.");
@@ -186,7 +192,7 @@ function submissionOf(
     if (trigger === "submit-message" && messageId === undefined)
       return { id: `append:${message.id}`, type: "append", ...content };
     // An edit and a retry both pass a message ID. The server compares the message, but another tab may have edited its copy.
-    const isRetry = JSON.stringify(message) === lastMessageJson;
+    const isRetry = lastMessages?.has(JSON.stringify(message)) === true;
     const type = trigger === "submit-message" ? "replace" : "regenerate";
     return { id: `${type}:${randomId()}`, type, isRetry, ...content };
   }

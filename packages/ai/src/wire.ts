@@ -43,7 +43,8 @@ export type Submission = { readonly id: string } & (
 /** A request to the route. */
 export type Action =
   | { readonly type: "messages" }
-  | { readonly type: "latest" }
+  /** `version` is that of the history that the page shows, if the page has submitted nothing since it loaded it. */
+  | { readonly type: "latest"; readonly version?: number | undefined }
   | { readonly type: "submit"; readonly submission: Submission }
   | { readonly type: "follow"; readonly invocationId: string; readonly after?: string | undefined }
   | { readonly type: "stop"; readonly submission?: Submission | undefined };
