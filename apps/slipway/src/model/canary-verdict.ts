@@ -144,9 +144,10 @@ function checksOf(
   latencyFactor: number,
 ): readonly Check[] {
   const errors = (kind: ErrorKind, name: string): Omit<Check, "limit" | "toleratesBursts"> => {
+    // The error of an incomplete response can arrive in a later period than its request.
     const [ofLive, ofCanary] = [
-      { count: live[kind], of: live.requests },
-      { count: canary[kind], of: canary.requests },
+      { count: Math.min(live[kind], live.requests), of: live.requests },
+      { count: Math.min(canary[kind], canary.requests), of: canary.requests },
     ];
     const finding = `The canary had ${name} in ${shareText(ofCanary)}, and the live version in ${shareText(ofLive)}.`;
     return { name, live: ofLive, canary: ofCanary, finding };

@@ -32,8 +32,8 @@ export interface TrafficSample extends TrafficCounts {
   /** Set for the requests of a route with a canary, for both the live version and the canary. */
   readonly canary?: SampleVersion;
   /**
-   * True if the sample counts failures of the canary that the edge proxy hid from clients by sending the requests to the live
-   * version. Another sample counts the responses, so the traffic history skips this one.
+   * True if the sample counts failures only for the canary comparison: requests that the live version served in the canary's
+   * place, and incomplete responses. Another sample counts the responses, so the traffic history skips this one.
    */
   readonly isFallback?: true;
 }

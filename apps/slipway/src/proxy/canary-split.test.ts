@@ -175,6 +175,43 @@ describe("a route with a canary", () => {
     assert.deepEqual([inFlightAt(CANARY), inFlightAt(LIVE)], [0, 0]);
   });
 
+  it("does not count a fallback until the canary's instances have been checked", async () => {
+    await serve("fra", LIVE);
+    harness.fra.become({ deployment: CANARY, status: "starting" });
+    route({ fra: 100 });
+    assert.equal((await get()).deployment, LIVE);
+    assert.deepEqual(harness.countedByVersion(), { "one fra shop-1": [1, 0] });
+    harness.fra.become({ deployment: CANARY, index: 1, status: "restarting" });
+    await get();
+    assert.deepEqual(harness.countedByVersion(), { "one fra shop-1": [1, 0], "one fra shop-2": [1, 1] });
+  });
+
+  for (const [name, hasHeaders, isByInstance, errors] of [
+    ["counts a response that the instance cuts off as an error", true, true, 1],
+    ["counts a request that the client abandons before the response as an error", false, false, 1],
+    ["does not count a response that the client abandons as an error", true, false, 0],
+  ])
+    it(`${name} in the comparison`, async () => {
+      const received = Promise.withResolvers();
+      await serve("fra", LIVE);
+      await serve("fra", CANARY, (_, response) => received.resolve(response));
+      route({ fra: 100 });
+      const client = send().on("error", () => undefined);
+      const response = await received.promise;
+      if (hasHeaders) {
+        response.write("part");
+        (await once(client, "response"))[0].on("error", () => undefined).resume();
+      }
+      const closed = [client, response].map((each) => new Promise((resolve) => each.once("close", resolve)));
+      if (isByInstance) response.destroy();
+      else client.socket.resetAndDestroy();
+      await Promise.all(closed);
+      const samples = harness.edge.takeSamples();
+      const sum = (key, all) => all.reduce((total, each) => total + each[key], 0);
+      assert.deepEqual([sum("requests", samples), sum("serverErrors", samples)], [1, errors]);
+      assert.equal(sum("serverErrors", sumByInterval(samples, Infinity)), 0);
+    });
+
   it("does not repeat a POST request that the canary dropped", async () => {
     await serve("fra", LIVE);
     await serve("fra", CANARY, ({ socket }) => socket.destroy());

@@ -19,6 +19,8 @@ export interface SplitRoute {
   readonly canary: EdgeCanary;
   readonly live: Version;
   readonly canaryTargets: readonly Target[];
+  /** The regions in which the canary's health is not known yet. */
+  readonly unchecked: readonly string[];
   readonly isPerRequest: boolean;
 }
 
@@ -48,7 +50,7 @@ export class CanarySplit {
 
   /**
    * Chooses the version for the next attempt, and labels the request with it for the traffic counts. If the request belongs
-   * to the canary but only the live version can serve it, also counts a failure of the canary.
+   * to the canary but only the live version can serve it, also counts a failure of the canary, unless its health is unknown.
    */
   choose(route: SplitRoute, silent: ReadonlySet<string>): Version {
     const { canary, live, canaryTargets, isPerRequest } = route;
@@ -64,8 +66,10 @@ export class CanarySplit {
         this.#chosenCanary = deployment;
         return { deployment, targets };
       }
-      if (!this.#isFallbackCounted) this.#traffic.countFallback(this.#request);
-      this.#isFallbackCounted = true;
+      if (!this.#isFallbackCounted && (this.#hasCanaryFailed || !route.unchecked.includes(region))) {
+        this.#traffic.countFallback(this.#request);
+        this.#isFallbackCounted = true;
+      }
     }
     this.#chosenCanary = undefined;
     this.#request.canary = { step, region: liveRegion ?? region, deployment: live.deployment };

@@ -241,8 +241,10 @@ class Http2Exchange {
     else if (this.#isGrpcAnswer && this.#isLate()) this.#endWith(grpc.DEADLINE_EXCEEDED, TOO_LATE);
     else if (this.#isGrpcAnswer)
       this.#endWith(grpc.UNAVAILABLE, `Slipway: The instance aborted the call (${this.#why()}).`);
-    else if (isBroken) response.destroy(new Error(this.#why()));
-    else end(response);
+    else if (isBroken) {
+      this.#exchange.onCutOff();
+      response.destroy(new Error(this.#why()));
+    } else end(response);
     this.#leaveInstance();
   }
 

@@ -44,6 +44,8 @@ export interface Exchange {
   readonly onHead: () => void;
   /** Called when the result is known, with its HTTP status. The result of a gRPC call is known only at its end. */
   readonly onStatus: (status: number) => void;
+  /** Called after `onStatus` if the instance aborts the response body. */
+  readonly onCutOff: () => void;
 }
 
 export type Outcome =
@@ -131,16 +133,17 @@ export function proxyRequest(exchange: Exchange, { address }: Target, agent: Age
   });
 }
 
-function passBody(incoming: IncomingMessage, { request, response, onStream }: Exchange): void {
+function passBody(incoming: IncomingMessage, { request, response, onStream, onCutOff }: Exchange): void {
   const units = streamOf(incoming.headers);
   let isClosing = false;
   incoming.once("end", () => response.addTrailers(fieldsOf(incoming.rawTrailers)));
   // If the instance's response is aborted, abort the client's too. The headers are already sent, so there is no other way to
   // signal the error.
-  incoming.once(
-    "close",
-    () => !incoming.complete && !isClosing && !response.writableEnded && response.destroy(),
-  );
+  incoming.once("close", () => {
+    if (incoming.complete || isClosing || response.writableEnded) return;
+    if (!response.destroyed) onCutOff(); // Otherwise, the client has disconnected first.
+    response.destroy();
+  });
   if (units !== undefined) {
     response.flushHeaders(); // The first event may take a long time.
     if (request.httpVersionMajor === 1) {

@@ -230,7 +230,8 @@ export class Routing {
       call.split ??= new CanarySplit(call, visitor, this.#choice, this.#traffic);
       const live = { deployment, targets: this.#openTargets(deployment, arrived) };
       const canaryTargets = this.#openTargets(canary.deployment, arrived);
-      const version = call.split.choose({ canary, live, canaryTargets, isPerRequest }, silent);
+      const { unchecked = [] } = this.#deployments.get(canary.deployment) ?? {};
+      const version = call.split.choose({ canary, live, canaryTargets, unchecked, isPerRequest }, silent);
       // Without an instance, the request waits for the live version or wakes it, as if there were no canary.
       if (version.targets.length > 0) {
         const page = pages.noInstance(

@@ -15,6 +15,11 @@ export interface DeploymentTargets {
   readonly unresponsive?: readonly Address[];
   /** See `Instance.isStalled`. */
   readonly stalled?: readonly Address[];
+  /**
+   * The regions in which no instance has had a health check result yet. After a restart of Slipway or of an edge replica, this
+   * includes regions whose instances are healthy.
+   */
+  readonly unchecked?: readonly string[];
   /** A summary of all instance states, for error pages. Undefined if no region has an instance. */
   readonly states: string | undefined;
   /** True if all instances fail to start, so waiting would not help. */
@@ -46,6 +51,7 @@ export function targetsOf(regions: readonly RegionView[]): ReadonlyMap<string, D
     string,
     { targets: Target[]; unresponsive: Address[]; stalled: Address[]; states: string[]; isBroken: boolean }
   >();
+  const checked = new Set<string>();
   for (const region of regions) {
     for (const {
       deployment,
@@ -68,6 +74,7 @@ export function targetsOf(regions: readonly RegionView[]): ReadonlyMap<string, D
       found.set(deployment, entry);
       entry.isBroken &&= trouble?.kind === "start";
       entry.states.push(`${region.name}: ${status}`);
+      if (status !== "starting") checked.add(`${deployment} ${region.name}`);
       if (address === undefined) continue;
       if (status === "healthy")
         entry.targets.push({ id: `${region.name}-${index}`, region: region.name, address });
@@ -76,6 +83,11 @@ export function targetsOf(regions: readonly RegionView[]): ReadonlyMap<string, D
     }
   }
   return new Map(
-    [...found].map(([deployment, entry]) => [deployment, { ...entry, states: entry.states.join(", ") }]),
+    [...found].map(([deployment, entry]) => {
+      const unchecked = regions
+        .map(({ name }) => name)
+        .filter((name) => !checked.has(`${deployment} ${name}`));
+      return [deployment, { ...entry, unchecked, states: entry.states.join(", ") }];
+    }),
   );
 }

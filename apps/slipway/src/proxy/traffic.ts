@@ -12,11 +12,16 @@ const WAITING_MAX = 50_000;
 const TAKEN_MAX = 1_000;
 /** The status with which a fallback to the live version is counted against the canary. */
 const UNAVAILABLE = 503;
+/** The status with which a request is counted if the client disconnects before the response starts. */
+export const CLIENT_CLOSED = 499;
+const SERVER_ERROR = 500;
 
 /** The state of a request that has not been counted yet. */
 export interface Measured {
   /** The ID of the environment that the request counts for. Undefined if it does not count, or has been counted. */
   environment: string | undefined;
+  /** The ID of the environment that the request has been counted for. */
+  countedFor?: string | undefined;
   /** The arrival time, from `performance.now()`. */
   readonly arrivedAt: number;
   /** The time at which the response headers were sent, from `performance.now()`. 0 until then. */
@@ -48,10 +53,20 @@ export class Traffic {
 
   /** Counts a request with an HTTP status. Only the first call for a request has an effect. Allocates once per sample. */
   count(request: Measured, status: number): void {
+    const isAbandoned =
+      status === CLIENT_CLOSED && request.headersAt === 0 && request.inFlightAt !== undefined;
     request.status ||= status;
+    request.countedFor ??= request.environment;
     this.#moveInFlight(request, undefined);
     this.#add(request, status, false);
     request.environment = undefined;
+    if (isAbandoned) this.countIncomplete(request);
+  }
+
+  /** Adds a server error to the canary comparison for a counted request that did not receive a complete response. */
+  countIncomplete({ countedFor, canary, status }: Measured): void {
+    if (countedFor === undefined || canary === undefined || status >= SERVER_ERROR) return;
+    this.#sampleOf(countedFor, canary, true).serverErrors += 1;
   }
 
   /** Counts a failure of the canary for a request that is sent to the live version instead. `count` must still be called. */

@@ -26,7 +26,7 @@ import type { CloseStream } from "./relay.ts";
 import { Routing, type Call } from "./routing.ts";
 import { SecureHosts } from "./secure-hosts.ts";
 import type { Snapshot } from "./snapshot.ts";
-import { Traffic } from "./traffic.ts";
+import { CLIENT_CLOSED, Traffic } from "./traffic.ts";
 import { UnderWay } from "./under-way.ts";
 
 /**
@@ -50,8 +50,6 @@ const SWEEP_MS = 1_000;
 const CLOSING_MS = 50;
 /** The default port of https URLs. */
 const TLS_PORT = 443;
-/** The status with which a request is counted if the client disconnects before the response starts. */
-const CLIENT_CLOSED = 499;
 const CHALLENGE_PATH = "/.well-known/acme-challenge/";
 
 /** The IPv6 equivalent of each address, for clients that resolve "localhost" to IPv6. */
@@ -268,7 +266,18 @@ export class VisitorServer implements Front {
       };
       const onStream = (close: CloseStream): void => this.#underWay.keepAsStream(passage, response, close);
       const { origin } = call;
-      const exchange = { request, response, origin, additions, passage, onHead, onStatus, onStream };
+      const onCutOff = (): void => this.#traffic.countIncomplete(call);
+      const exchange = {
+        request,
+        response,
+        origin,
+        additions,
+        passage,
+        onHead,
+        onStatus,
+        onStream,
+        onCutOff,
+      };
       return target.address.protocol === "h2c"
         ? proxyHttp2(exchange, target, this.#pool, call.arrivedAt)
         : proxyRequest(exchange, target, this.#agent);
