@@ -109,7 +109,7 @@ export function useCanaryControls(
       <GuardedQuestion
         environment={environment}
         seen={asked.seen}
-        impact={{}}
+        impact={asked.action === "abort" ? { cancels: asked.deployment } : { promotes: asked.deployment }}
         title={`${OFFERS[asked.action].name} ${asked.name}?`}
         yes={OFFERS[asked.action].name}
         isPossible={isRunning}

@@ -95,6 +95,23 @@ describe("a canary rollout in the dashboard", IN_BROWSER, () => {
     assert.deepEqual([(await own.view(canary)).state, own.split], ["aborted", undefined]);
   });
 
+  test("the dialogs name the work that an abort releases and that a promotion supersedes", async () => {
+    const { number } = await harness.world.views.deployment(canary);
+    const newer = await harness.world.deploy();
+    await until(() => own.split?.deployment === newer, "the newer rollout");
+    for (const [action, consequence] of [
+      ["Abort…", "After the cancellation, it can go live automatically."],
+      ["Promote…", "This action supersedes it."],
+    ]) {
+      const page = await harness.open(PROJECT);
+      await press(rollout(page), action);
+      await page
+        .getByRole("dialog")
+        .getByText(`Deployment #${number} is in flight. ${consequence}`)
+        .waitFor();
+    }
+  });
+
   test("an action on an outdated page does not affect a newer rollout", async () => {
     const page = await openStale();
     const newer = await harness.world.deploy();

@@ -12,6 +12,8 @@ export type Impact = {
   readonly target?: string | undefined;
   /** The deployment that the action cancels, or whose requests it cancels. */
   readonly cancels?: string;
+  /** The canary that the action makes live. */
+  readonly promotes?: string;
 };
 
 const CONSEQUENCES = {
@@ -27,6 +29,7 @@ export function warningsOf(environment: EnvironmentView, impact: Impact): readon
   const { inFlight = [], requests = [], isStopping = false, held } = environment;
   const { deployments, supersedes, target } = impact;
   if (impact.cancels !== undefined) return cancellationWarnings(environment, impact.cancels);
+  if (impact.promotes !== undefined) return promotionWarnings(environment, impact.promotes);
   const warnings: string[] = [];
   if (supersedes === "requests") {
     const others = requests.filter(({ deployment }) => deployment !== target);
@@ -49,6 +52,24 @@ export function warningsOf(environment: EnvironmentView, impact: Impact): readon
     }
   }
   return warnings;
+}
+
+/** A canary keeps its position among the requests, so its promotion supersedes only earlier work. */
+function promotionWarnings(environment: EnvironmentView, id: string): readonly string[] {
+  const { inFlight = [], requests = [] } = environment;
+  const own = inFlight.find((deployment) => deployment.id === id)?.number;
+  if (own === undefined) return [];
+  const consequence = (isEarlier: boolean): string =>
+    isEarlier ? "This action supersedes it." : "It can still replace the promoted version.";
+  return [
+    ...requests.map(
+      (request) =>
+        `The ${requestText(request)} by ${request.actor} is in flight. ${consequence((request.afterNumber ?? 0) < own)}`,
+    ),
+    ...inFlight
+      .filter(({ number }) => number !== own)
+      .map(({ number }) => `Deployment #${number} is in flight. ${consequence(number < own)}`),
+  ];
 }
 
 /** Names the work that can resume after a cancellation. */
