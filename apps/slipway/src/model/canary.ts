@@ -33,12 +33,21 @@ export interface Canary {
   readonly isWithdrawn?: true;
   /** The user who has paused the rollout. */
   pausedBy?: string | undefined;
+  /** Why the canary's instances currently prevent the rollout from advancing. */
+  problem?: string | undefined;
   readonly limits: Partial<CanaryLimits>;
   readonly steps: readonly CanaryStep[];
   /** The index of the current step, or of the step in which the rollout ended. */
   current: number;
   /** The time of the last event that reported new counts. */
   announcedAt?: number;
+}
+
+export interface InstanceProblem {
+  /** A complete sentence. */
+  readonly reason: string;
+  /** True if the canary must be rolled back. Otherwise, the rollout waits. */
+  readonly isFatal: boolean;
 }
 
 export interface CanaryStep {
@@ -186,13 +195,19 @@ export function evidenceOf({ evidence, region }: CanaryStep): RegionEvidence | u
   return evidence.find((each) => each.region === region);
 }
 
-/** Continues with the next step if the current one is complete and healthy. Returns true if the state has changed. */
-export function advanceCanary(canary: Canary, now: number): boolean {
+/**
+ * Continues with the next step if the current one is complete and the canary is healthy. Rolls back if `problem` is fatal.
+ * Returns true if the state has changed.
+ */
+export function advanceCanary(canary: Canary, now: number, problem: InstanceProblem | undefined): boolean {
   const { steps, current } = canary;
   const [previous, step, next] = [steps[current - 1], steps[current], steps[current + 1]];
   if (canary.state !== "running" || step === undefined) return false;
   const isComplete = step.measuredMs >= step.durationMs && evidenceOf(step)?.verdict === "healthy";
-  if (!isComplete || canary.pausedBy !== undefined) {
+  if (problem?.isFatal === true)
+    endCanary(canary, "rolled-back", `The canary was rolled back. ${problem.reason}`);
+  else if (canary.problem !== problem?.reason) canary.problem = problem?.reason;
+  else if (!isComplete || canary.pausedBy !== undefined || problem !== undefined) {
     if (step.isOverdue === true || now < dueAt(step)) return false;
     step.isOverdue = true;
   } else if (next === undefined) endCanary(canary, "passed", "The canary was healthy in every step.");

@@ -1,8 +1,11 @@
 import { standingOf } from "../database/activate.ts";
 import { recordDeed } from "../database/audit.ts";
-import { abortCanary, runningCanary, writeCanary } from "../database/canaries.ts";
+import { readCanary, runningCanary, writeCanary } from "../database/canaries.ts";
 import type { Change, Reader } from "../database/database.ts";
+import { endRequests, findRequest } from "../database/requests.ts";
 import { endCanary } from "../model/canary.ts";
+import { UNDER_WAY } from "../model/deployment-status.ts";
+import { instanceProblem } from "../workflows/canary-health.ts";
 import { until } from "../workflows/precedence.ts";
 import { canaryView, type CanaryAction, type CanaryView } from "./canary-view.ts";
 import { RefusedError, type Core } from "./core.ts";
@@ -35,7 +38,7 @@ export class Canaries {
    * Applies an action to the rollout of one deployment. A promotion resolves when the deployment is live. `signal` only stops
    * that wait.
    *
-   * @throws RefusedError "conflict" if the rollout is not running, or if a promoted deployment does not go live.
+   * @throws RefusedError "conflict" if the rollout is not running, or if a promoted deployment is unhealthy or does not go live.
    */
   async act(
     action: CanaryAction,
@@ -57,26 +60,39 @@ export class Canaries {
     { actor, reason, ...guard }: Intent,
   ): Promise<CanaryResult["outcome"]> {
     const at = this.#core.clock.now();
-    const { view, environmentId, liveId } = await this.#find(change, deployment);
+    const { view, status, environmentId, liveId } = await this.#find(change, deployment);
     await requireRevision(change, environmentId, guard);
     if (DONE[action].includes(view.state)) return "unchanged";
     const reject = (why: string): RefusedError =>
       new RefusedError("conflict", `Cannot ${action} the canary ${deployment}. ${why}`);
-    const canary = await runningCanary(change, deployment);
-    if (canary === undefined) throw reject(`Its rollout is not running. ${view.summary}`);
+    const isInFlight =
+      UNDER_WAY.includes(status) && (await findRequest(change, deployment))?.endedAs === null;
+    const abortsYielded = action === "abort" && isInFlight && view.state === "interrupted";
+    const canary = await (abortsYielded ? readCanary : runningCanary)(change, deployment);
+    if (canary === undefined) {
+      const advice =
+        action === "abort" && isInFlight
+          ? ` To cancel the deployment, run \`slipway cancel ${deployment}\`.`
+          : "";
+      throw reject(`Its rollout is not running. ${view.summary}${advice}`);
+    }
     const explained = reason === undefined ? "" : ` Reason: ${reason}`;
-    if (action === "abort")
-      await abortCanary(change, deployment, `The canary was aborted by ${actor}.${explained}`, at);
-    else {
+    if (action === "abort") {
+      endCanary(canary, "aborted", `The canary was aborted by ${actor}.${explained}`);
+      await endRequests(change, [{ id: deployment }], "cancelled");
+    } else {
       const request = { id: deployment, kind: "deploy", deployment, actor, isRecorded: true } as const;
       const { state } = await standingOf(change, environmentId, request, at);
       if (state !== "first" || liveId !== canary.baseline)
         throw reject("Another request is interrupting its rollout.");
-      if (action === "promote")
+      if (action === "promote") {
+        const problem = await instanceProblem(this.#core, change, deployment);
+        if (problem !== undefined)
+          throw reject(`${problem.reason} Retry when the canary is healthy, or abort it.`);
         endCanary(canary, "promoted", `The canary was promoted by ${actor}.${explained}`);
-      else canary.pausedBy = action === "pause" ? actor : undefined;
-      await writeCanary(change, deployment, canary, at);
+      } else canary.pausedBy = action === "pause" ? actor : undefined;
     }
+    await writeCanary(change, deployment, canary, at);
     const detail = reason === undefined ? {} : { reason };
     await recordDeed(change, { at, actor, action: `canary ${action}`, target: deployment, detail });
     return "changed";

@@ -18,7 +18,7 @@ export interface CanaryView {
   readonly deployment: string;
   /**
    * "paused" and "waiting" are variants of "running", in which the canary keeps its traffic. "waiting" means that the step's
-   * duration has passed without enough data.
+   * duration has passed without enough data, or that the canary's instances are not healthy.
    */
   readonly state: CanaryState | "paused" | "waiting";
   /** The state and its reason, in complete sentences. */
@@ -95,7 +95,9 @@ function stateOf(canary: Canary, now: number): Pick<CanaryView, "state" | "summa
   const step = canary.steps[canary.current];
   if (state !== "running" || step === undefined) return { state, summary: reason };
   const share = `The canary receives ${step.percent}% of the requests in ${step.region}.`;
-  if (pausedBy !== undefined) return { state: "paused", summary: `Paused by ${pausedBy}. ${share}` };
+  const details = canary.problem === undefined ? share : `${canary.problem} ${share}`;
+  if (pausedBy !== undefined) return { state: "paused", summary: `Paused by ${pausedBy}. ${details}` };
+  if (canary.problem !== undefined) return { state: "waiting", summary: details };
   const lack = step.isOverdue === true ? lackOf(step, now) : undefined;
   if (lack !== undefined) return { state: "waiting", summary: `Not enough data. ${lack} ${share}` };
   return { state, summary: share };
@@ -104,7 +106,15 @@ function stateOf(canary: Canary, now: number): Pick<CanaryView, "state" | "summa
 /** Explains why an overdue step is not complete. Returns undefined if it only needs more time. */
 function lackOf(step: CanaryStep, now: number): string | undefined {
   const evidence = evidenceOf(step);
-  if (evidence === undefined) return "No requests have been measured.";
+  if (evidence === undefined) {
+    const none = `No requests have been measured in ${step.region}.`;
+    if (step.evidence.length === 0) return none;
+    const others = step.evidence.map(({ region }) => region).join(", ");
+    return (
+      `${none} All requests went to ${others}, and each client address stays with one region. ` +
+      `Send requests that reach ${step.region}, or promote the canary.`
+    );
+  }
   if (evidence.verdict !== "healthy") return evidence.reason;
   const isSilent = now - (step.measuredAt ?? step.startedAt ?? 0) > GAP_MS_MAX;
   return isSilent ? "The canary has not received requests recently." : undefined;

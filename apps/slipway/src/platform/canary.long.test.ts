@@ -57,10 +57,10 @@ function startLoad(port: number, clients: number, ms: number) {
   return { served: (id) => served.get(id) ?? 0, failures, [Symbol.asyncDispose]: stop };
 }
 
-async function open(data: TestData) {
+async function open(data: TestData, more = {}) {
   const folder = new TemporaryDirectory();
   const settings = { name: "shop", start: "node server.cjs", balance: "request", canary: { steps: STEPS } };
-  writeFileSync(folder.file("slipway.json"), JSON.stringify(settings));
+  writeFileSync(folder.file("slipway.json"), JSON.stringify({ ...settings, ...more }));
   const write = (options?) => writeFileSync(folder.file("server.cjs"), server(options));
   write();
   const client = () => new SlipwayClient({ url: controlOf(data) });
@@ -112,6 +112,40 @@ it("rolls back 10% failures and tripled latency during the first step", async ()
   await client().deploy({ directory: folder.path });
   await assertRolledBack(/took more than/);
   assert.deepEqual(load.failures, []);
+});
+
+it("counts no errors for restarts of Slipway, and rolls back a canary that cannot start without traffic", async () => {
+  await using data = new TestData();
+  const steps = [{ percent: 50, duration: "1h" }];
+  const { folder, client, when, ended, port, ...first } = await open(data, {
+    instances: 3,
+    canary: { steps },
+  });
+  let { slipway } = first;
+  const marker = JSON.stringify(new TemporaryDirectory().file("broken"));
+  const exit = `if (require("node:fs").existsSync(${marker})) process.exit(1);`;
+  writeFileSync(folder.file("server.cjs"), `${exit} setInterval(() => { ${exit} }, 100); ${server()}`);
+  const { id } = await client().deploy({ directory: folder.path });
+  await when(id, ({ canary }) => canary?.state === "running");
+  {
+    await using load = startLoad(port, 10, 0);
+    for (let restart = 0; restart < 2; restart++) {
+      await slipway.kill();
+      slipway = data.start();
+      await slipway.says(/traffic on port/);
+      const counted = ({ canary }) => canary.steps[0].evidence[0]?.canary ?? { requests: 0 };
+      const served = load.served(id);
+      await until(() => load.served(id) > served + 100, "requests to the canary", PATIENCE);
+      const { measuredMs } = (await client().deployment(id)).canary.steps[0];
+      const detail = await when(
+        id,
+        ({ canary }) => canary.state !== "running" || canary.steps[0].measuredMs > measuredMs + 1_000,
+      );
+      assert.deepEqual([counted(detail).serverErrors, load.failures], [0, []]);
+    }
+  }
+  writeFileSync(JSON.parse(marker), "");
+  assert.match((await ended(id)).failure.message, /rolled back.*keep failing/);
 });
 
 it(`completes ${RELEASES} healthy releases, although Slipway is killed during two of them`, async (test) => {

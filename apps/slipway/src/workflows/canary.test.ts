@@ -153,6 +153,15 @@ describe("a canary rollout", () => {
     assert.deepEqual(own.split?.percent, { fra: 50 });
   });
 
+  it("names the region without traffic if all requests go to another region", async () => {
+    await using test = await open({ regions: ["fra", "iad"] });
+    const { world, own, next } = test;
+    const [live] = own.samples();
+    await own.report([{ ...live, canary: { ...live.canary, region: "iad" } }]);
+    await world.advance("1m");
+    assert.match((await own.view(next)).summary, /measured in fra\. All requests went to iad/);
+  });
+
   it("does not count time in which the canary received no requests, or in which Slipway was down", async () => {
     await using test = await open();
     const { world, own, next, live } = test;
@@ -222,6 +231,57 @@ describe("a canary rollout", () => {
     const next = await world.deploy();
     assert.equal(own.split?.deployment, next);
     command.stop();
+  });
+});
+
+describe("a canary with unhealthy instances", () => {
+  /** Overrides what the region reports about the canary's instances. */
+  function report({ fra, next }, state) {
+    const list = Object.getPrototypeOf(fra).list.bind(fra);
+    fra.list = () => list().map((each) => (each.deployment === next ? { ...each, ...state } : each));
+  }
+
+  it("passes no step and cannot be promoted until it has recovered", async () => {
+    await using test = await open();
+    const { world, own, next } = test;
+    report(test, { status: "restarting" });
+    await own.serve(4);
+    assert.deepEqual([(await own.view(next)).state, own.split?.percent], ["waiting", { fra: 5 }]);
+    await assert.rejects(own.canaries.act("promote", next, ADA), /no healthy instance in fra/);
+    const now = world.machine.clock.now();
+    report(test, { startedAt: now, lastExit: { at: now, reason: "exit code 1", lastLines: [] } });
+    await world.advance("5s");
+    assert.match((await own.view(next)).summary, /recently failed in fra.*5%/);
+    await world.advance("10s");
+    assert.deepEqual(own.split?.percent, { fra: 50 });
+  });
+
+  it("is rolled back without traffic if it cannot start, even while paused", async () => {
+    await using test = await open();
+    const { world, own, next, live } = test;
+    report(test, { status: "restarting", trouble: { kind: "start", reason: "exit code 1" } });
+    await own.canaries.act("pause", next, ADA);
+    await world.advance("1s");
+    const { failure } = await world.views.deployment(next);
+    assert.deepEqual([failure?.code, own.live, own.split], ["canary_failed", live, undefined]);
+    assert.match(failure.message, /keep failing in fra: exit code 1/);
+  });
+
+  it("does not go live if it fails after its last step", async () => {
+    await using test = await open();
+    const { world, own, next, live, fra } = test;
+    const { database } = world.machine;
+    const change = database.change.bind(database);
+    database.change = async (work) => {
+      const result = await change(work);
+      if ((await readCanary(database.read, next)).state === "passed") {
+        report(test, { status: "restarting" });
+        fra.broken.set(next, "exit code 1");
+      }
+      return result;
+    };
+    await own.serve(7);
+    assert.deepEqual([await world.statusOf(next), own.live, own.split], ["failed", live, undefined]);
   });
 });
 
@@ -317,11 +377,23 @@ describe("a rollout and other requests", () => {
     const stale = own.samples(BAD);
     const newer = await world.deploy();
     assert.deepEqual([own.split?.deployment, fra.running], [newer, [live, newer]]);
-    await assert.rejects(own.canaries.act("abort", next, ADA), /not running/);
+    await assert.rejects(own.canaries.act("promote", next, ADA), /not running/);
     await own.serve(1, BAD);
     await own.report(stale);
     assert.deepEqual([own.split?.deployment, own.split?.percent], [next, { fra: 5 }]);
     assert.equal((await own.view(next)).state, "paused");
+  });
+
+  it("can be aborted after it has yielded, and then does not return", async () => {
+    await using test = await open();
+    const { world, own, next, live, fra } = test;
+    const newer = await world.deploy();
+    await own.canaries.act("abort", next, ADA);
+    await world.advance("1s");
+    assert.deepEqual([await world.statusOf(next), own.split?.deployment], ["cancelled", newer]);
+    await own.canaries.act("abort", newer, ADA);
+    await world.advance("10s");
+    assert.deepEqual([own.split, fra.running], [undefined, [live]]);
   });
 
   for (const moment of ["before it is queued", "while it is queued"]) {

@@ -18,9 +18,13 @@ import { advanceCanary, dueAt, endCanary, evidenceOf, stepsOf, type Canary } fro
 import { UNDER_WAY } from "../model/deployment-status.ts";
 import { parsePlan } from "../model/plan.ts";
 import { PRODUCTION } from "../model/production.ts";
+import { instanceProblem } from "./canary-health.ts";
 import { awaitRequests } from "./long-requests.ts";
 import { shownStep, type Machine } from "./machine.ts";
 import { requireFirst, standing, until, whileFirst, type Claim } from "./precedence.ts";
+
+/** The interval between checks of unhealthy instances. Any change of an instance also triggers a check, through its event. */
+const RECHECK_MS = 1_000;
 
 interface Decision {
   readonly isNeeded: boolean;
@@ -198,14 +202,16 @@ async function observe(
       const canary = await read(database.read);
       const step = canary.steps[index];
       if (!isAtStep(canary) || step === undefined) return { isMet: true };
+      const problem = await instanceProblem(machine, database.read, deployment);
       // Start a transaction only if there is a change to store, because every transaction triggers another check.
-      if (advanceCanary(canary, clock.now())) {
+      if (advanceCanary(canary, clock.now(), problem)) {
         await database.change(async (change) => {
           const latest = await read(change);
-          if (isAtStep(latest) && advanceCanary(latest, clock.now()))
+          if (isAtStep(latest) && advanceCanary(latest, clock.now(), problem))
             await writeCanary(change, deployment, latest, clock.now());
         });
       }
+      if (problem !== undefined) return { isMet: false, recheckAt: clock.now() + RECHECK_MS };
       return { isMet: false, recheckAt: step.isOverdue === true ? undefined : dueAt(step) };
     }),
   ).catch(async (error: unknown) => {

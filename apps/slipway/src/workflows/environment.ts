@@ -12,6 +12,7 @@ import { findRequest, overruleEarlier, requestsToStart } from "../database/reque
 import { allowWake, transition } from "../database/transition.ts";
 import { RUNNING, type DeploymentStatus } from "../model/deployment-status.ts";
 import { bringUp, unpack, UNPACK_RETRY } from "./bring-up.ts";
+import { instanceProblem } from "./canary-health.ts";
 import { checkVersion } from "./check-version.ts";
 import { giveUp } from "./give-up.ts";
 import { storedPlan, windDown } from "./long-requests.ts";
@@ -136,7 +137,8 @@ async function look(machine: Machine, claim: Claim): Promise<View> {
     .executeTakeFirstOrThrow();
   const isUp =
     rows.some(({ id, status }) => id === request.deployment && UP.includes(status)) &&
-    !lacksCapacity(regions, request.deployment);
+    !lacksCapacity(regions, request.deployment) &&
+    !(await isUnhealthyCanary(machine, request));
   if (liveId === null || liveId === request.deployment) return { isUp };
   // An earlier request started to stop the live version and then yielded. This request continues from there.
   const isBegun = replacingId !== null || isHandingOver === 1;
@@ -146,6 +148,16 @@ async function look(machine: Machine, claim: Claim): Promise<View> {
     return { isUp };
   const lingering = rows.filter(({ id, status }) => status === "ready" && id !== liveId).map(({ id }) => id);
   return { isUp, ending: liveId, lingering };
+}
+
+/** A canary can fail between its last step and the switch. It must then pass its health checks again. */
+async function isUnhealthyCanary(
+  machine: Machine,
+  { isCanary, deployment }: ActivationRequest,
+): Promise<boolean> {
+  return (
+    isCanary === true && (await instanceProblem(machine, machine.database.read, deployment)) !== undefined
+  );
 }
 
 function switchVisitors(
@@ -158,6 +170,8 @@ function switchVisitors(
   const describe = (activation: Activation): string =>
     describeSwitch(activation) + (lagging.length === 0 ? "" : `; not yet confirmed in ${lagging.join(", ")}`);
   return shownStep(ctx, machine, { deployment, name: "switch", describe }, async ({ signal }) => {
+    // Check again, because the result of "look" may have been recorded before a crash.
+    if (await isUnhealthyCanary(machine, request)) return { outcome: "not running" as const, to: deployment };
     const activation = await machine.database.change((change) =>
       activate(change, ctx.key, request, machine.clock.now()),
     );

@@ -24,8 +24,8 @@ export async function giveUp(
       .where("id", "=", deployment)
       .executeTakeFirst();
     if (row === undefined) return;
-    if (row.liveAt === null)
-      await transition(change, { deployment, from: UNDER_WAY, to: "failed", at, failure });
+    const to = failure.code === "cancelled_by_user" ? "cancelled" : "failed";
+    if (row.liveAt === null) await transition(change, { deployment, from: UNDER_WAY, to, at, failure });
     else
       await transition(change, { deployment, from: ["deploying", "verifying"], to: "stopped", at, failure });
   });
