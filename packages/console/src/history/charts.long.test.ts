@@ -46,7 +46,7 @@ describe("the charts", IN_BROWSER, () => {
     }, "the name of the release");
     await page
       .getByRole("figure", { name: "Latency" })
-      .getByText(/p50 [\d.]+ m?s p99 [\d.]+ m?s$/)
+      .getByText(/p50 [\d.]+m?s p99 [\d.]+m?s$/)
       .waitFor();
     await page.getByRole("row", { name: /^till Degraded 4 25%/ }).waitFor();
     await failures.getByRole("link", { name: "Failures" }).click();
