@@ -18,7 +18,7 @@ import { must } from "../assert.ts";
 import { defaultFoldSettings, STREAM_WRITERS_MAX, STREAMS_PER_INVOCATION_MAX } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
 import type { SequenceEntry, StreamRow } from "../sequence-rows.ts";
-import { firstOffset, streamKey } from "../tables/sequence-tables.ts";
+import { firstOffset, isStreamKey, streamKey } from "../tables/sequence-tables.ts";
 import { timerDue } from "../tables/tables.ts";
 import { endedByRequest } from "./ended-by-request.ts";
 import { setExtras, type Fold, type Refusal } from "./fold.ts";
@@ -33,7 +33,7 @@ const PAGE_SPAN = 1 / 4;
 export function refuseWrite({ tables }: Fold, row: Invocation, write: StreamWrite): Refusal | undefined {
   if (write.items.some(({ length }) => length > STREAM_ITEM_BYTES_MAX))
     return { code: "message-too-large", message: `A stream item exceeds ${STREAM_ITEM_BYTES_MAX} bytes` };
-  const writers = tables.sequences.streams.get(keyOf(write))?.writers;
+  const writers = tables.sequences.streams.get(keyOf(row, write))?.writers;
   if (writers?.has(row.id) === true) return undefined;
   const { key: name, scope } = write;
   const problem = streamNameProblem(name) ?? (scope === "" ? undefined : flowProblem({ scope }));
@@ -50,7 +50,7 @@ export function refuseWrite({ tables }: Fold, row: Invocation, write: StreamWrit
 /** Appends the items of a write that `refuseWrite` has accepted. `step` is the completion id of the writing step, or 0. */
 export function writeItems(fold: Fold, row: Invocation, write: StreamWrite, step: number): void {
   if (write.items.length === 0) return;
-  const key = keyOf(write);
+  const key = keyOf(row, write);
   const stream = editStream(fold, key);
   let executions = stream.writers.get(row.id);
   if (executions === undefined) {
@@ -118,8 +118,10 @@ export function expireStream(fold: Fold, key: string): void {
   if (stream.pages.length === 0 && stream.writers.size === 0) streams.delete(key);
 }
 
-function keyOf({ key, scope }: StreamWrite): string {
-  return streamKey({ name: key, scope });
+/** Reuses the key of the invocation's newest stream if it matches, because hashing a new key costs more than an append. */
+function keyOf(row: Readonly<Invocation>, { key: name, scope }: StreamWrite): string {
+  const newest = row.extras?.streams?.at(-1)?.key;
+  return newest !== undefined && isStreamKey(newest, name, scope) ? newest : streamKey({ name, scope });
 }
 
 function editStream({ tables, at }: Fold, key: string): StreamRow {

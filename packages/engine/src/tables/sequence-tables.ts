@@ -22,6 +22,13 @@ export function streamKey({ name, scope = "" }: StreamName): string {
   return `${STREAMS}${scope}/${name}`;
 }
 
+/** Returns true if `key` is the result of `streamKey` for this name and scope. Does not allocate. */
+export function isStreamKey(key: string, name: string, scope: string): boolean {
+  const slash = STREAMS.length + scope.length;
+  const hasShape = key.length === slash + 1 + name.length && key[slash] === "/";
+  return hasShape && key.startsWith(scope, STREAMS.length) && key.endsWith(name);
+}
+
 export function splitStreamKey(key: string): StreamName {
   const at = key.indexOf("/", STREAMS.length);
   const name = key.slice(at + 1);
