@@ -36,7 +36,11 @@ const NONE: readonly StoredStreamEvent[] = [];
 
 /** Returns the value of `after` with which a feed starts at an offset. */
 export function streamPosition(createdAt: number, offset: number): string {
-  return `${createdAt.toString(36)}-${offset}`;
+  return positionPrefix(createdAt) + String(offset);
+}
+
+function positionPrefix(createdAt: number): string {
+  return `${createdAt.toString(36)}-`;
 }
 
 export class StreamFeed {
@@ -46,6 +50,8 @@ export class StreamFeed {
   readonly #stops: Array<() => void> = [];
   /** Identifies the stream that the offsets belong to. Undefined until the stream exists. */
   #createdAt: number | undefined;
+  /** The start of each position in that stream. It is computed on first use, because base 36 conversion is slow. */
+  #prefix: string | undefined;
   #offset = 0;
   #durableOffset = 0;
   /** Set if the stream was removed and created again before the reader had read all of it. */
@@ -81,7 +87,8 @@ export class StreamFeed {
   /** The value of `after` with which a new feed would continue from here. */
   get position(): string {
     if (this.#isOver) return STREAM_END_ID;
-    return this.#createdAt === undefined ? NO_STREAM : streamPosition(this.#createdAt, this.#offset);
+    if (this.#createdAt === undefined) return NO_STREAM;
+    return (this.#prefix ??= positionPrefix(this.#createdAt)) + String(this.#offset);
   }
 
   /** True once a feed for one invocation has returned its `end` event. */
@@ -141,6 +148,7 @@ export class StreamFeed {
         if (createdAt !== this.#createdAt) {
           this.#hasGap ||= this.#offset < this.#durableOffset;
           [this.#createdAt, this.#offset, this.#durableOffset] = [createdAt, 0, 0];
+          this.#prefix = undefined;
         }
         this.#durableOffset = Math.max(this.#durableOffset, next);
         wake();
