@@ -24,3 +24,14 @@ test("returns the items in order, in batches of one address and limited size", (
     ["a", "78"],
   ]);
 });
+
+test("returns items of any size unchanged", () => {
+  const sent = new SentItems();
+  const sizes = [0, 1, 2, 0, 9, 5_000, 4_096, 1, 70_000, 0, 3, 4_093, 4_097];
+  const items = sizes.map((size, index) => new Uint8Array(size).fill(index + 1));
+  for (const item of items) sent.add({ key: "a", scope: "", retentionMs: 0, bytesMax: 0 }, [item]);
+  assert.deepEqual(
+    sent.batches(10_000).flatMap((batch) => batch.items),
+    items,
+  );
+});

@@ -1,5 +1,9 @@
-/** Keeps the stream items of an execution in one buffer, because an object for each item would cause long garbage collections. */
+/** Keeps the stream items of an execution in shared buffers, because an object for each item would cause long garbage collections. */
 import type { StreamAddress } from "./stream-address.ts";
+
+const NO_BYTES: Uint8Array = new Uint8Array(0);
+/** A new chunk reserves at most this many bytes for later items. */
+const SPARE_BYTES_MAX = 4 * 1024;
 
 export type Batch = { readonly address: StreamAddress; readonly items: Uint8Array[] };
 
@@ -12,40 +16,47 @@ export function isSameAddress(a: StreamAddress, b: StreamAddress): boolean {
 export class SentItems {
   /** The address of each item. Consecutive items with equal addresses share one object. */
   readonly #addresses: StreamAddress[] = [];
-  /** The end of each item in `#bytes`. */
-  readonly #ends: number[] = [];
-  #bytes = new Uint8Array(0);
+  readonly #lengths: number[] = [];
+  /** The items in order. An item that does not fit into the rest of a chunk starts the next one. */
+  readonly #chunks: Uint8Array[] = [NO_BYTES];
+  /** The used bytes of the last chunk. */
+  #used = 0;
 
   add(address: StreamAddress, items: readonly Uint8Array[]): void {
     const previous = this.#addresses.at(-1);
     const shared = previous !== undefined && isSameAddress(previous, address) ? previous : address;
+    let chunk = this.#chunks.at(-1) ?? NO_BYTES;
     for (const item of items) {
-      const start = this.#ends.at(-1) ?? 0;
-      const end = start + item.length;
-      if (end > this.#bytes.length) {
-        const larger = new Uint8Array(2 * end);
-        larger.set(this.#bytes);
-        this.#bytes = larger;
+      if (this.#used + item.length > chunk.length) {
+        chunk = new Uint8Array(item.length + Math.min(2 * chunk.length, SPARE_BYTES_MAX));
+        this.#chunks.push(chunk);
+        this.#used = 0;
       }
-      this.#bytes.set(item, start);
+      chunk.set(item, this.#used);
+      this.#used += item.length;
       this.#addresses.push(shared);
-      this.#ends.push(end);
+      this.#lengths.push(item.length);
     }
   }
 
   /** Returns the items in their original order. A batch ends with the item that brings it to `batchBytes`. */
   batches(batchBytes: number): Batch[] {
     const batches: Batch[] = [];
-    let [start, batchStart] = [0, 0];
+    const chunks = this.#chunks.values();
+    let rest = chunks.next().value ?? NO_BYTES;
+    let bytes = 0;
     for (const [index, address] of this.#addresses.entries()) {
-      const item = this.#bytes.subarray(start, this.#ends[index]);
+      const length = this.#lengths[index] ?? 0;
+      if (length > rest.length) rest = chunks.next().value ?? NO_BYTES;
+      const item = rest.subarray(0, length);
+      rest = rest.subarray(length);
       const last = batches.at(-1);
-      if (last?.address === address && start - batchStart < batchBytes) last.items.push(item);
+      if (last?.address === address && bytes < batchBytes) last.items.push(item);
       else {
         batches.push({ address, items: [item] });
-        batchStart = start;
+        bytes = 0;
       }
-      start += item.length;
+      bytes += length;
     }
     return batches;
   }
