@@ -50,8 +50,8 @@ test("the streams and chat scenarios complete and verify their work", async (t) 
   await using run = new Child({ command: process.execPath, args });
   assert.equal((await run.ended).code, 0);
   const { scenarios } = readResults(json);
-  assert.equal(scenarios.length, 2);
+  assert.equal(scenarios.length, 3);
   for (const { name, holdfast } of scenarios)
     assert.ok((figuresOf(holdfast)?.median ?? 0) > 0, `${name}: ${JSON.stringify(holdfast)}`);
-  assert.equal(figuresOf(scenarios[0]?.holdfast)?.extra?.["lost"], 0);
+  for (const { holdfast } of scenarios.slice(0, 2)) assert.equal(figuresOf(holdfast)?.extra?.["lost"], 0);
 });

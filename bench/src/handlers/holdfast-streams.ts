@@ -26,14 +26,32 @@ const TOKEN_RANDOM_BYTES = 15;
 
 process.on("disconnect", () => process.exit());
 
-const gates = new Map<string, PromiseWithResolvers<number> & { arrivals: number }>();
+type Write = (index: number) => void;
 
-/** Resolves with the time at which the last writer of the run arrived. */
-function allStarted({ run, streams }: Feed): Promise<number> {
-  const gate = gates.get(run) ?? { ...Promise.withResolvers<number>(), arrivals: 0 };
-  gates.set(run, gate);
-  if (++gate.arrivals === streams) gate.resolve(performance.now());
-  return gate.promise;
+const runs = new Map<string, PromiseWithResolvers<number> & { writes: Write[] }>();
+
+/**
+ * Calls `write` for each item, starting when all writers of the run have arrived. Resolves with the longest time by which a
+ * write of the run was behind its schedule, in milliseconds.
+ */
+function writeOnSchedule(feed: Feed, write: Write): Promise<number> {
+  const run = runs.get(feed.run) ?? { ...Promise.withResolvers<number>(), writes: [] };
+  runs.set(feed.run, run);
+  if (run.writes.push(write) === feed.streams) run.resolve(pace(feed, run.writes));
+  return run.promise;
+}
+
+/** Spreads the writers evenly over one interval. They share a timer, because the server needs the CPU time of the machine. */
+async function pace({ streams, items, intervalMs }: Feed, writes: readonly Write[]): Promise<number> {
+  const startAt = performance.now();
+  let [now, lagMs] = [startAt, 0];
+  for (let turn = 0; turn < streams * items; turn++) {
+    const dueAt = startAt + (turn * intervalMs) / streams;
+    for (; now < dueAt; now = performance.now()) await wait(1);
+    lagMs = Math.max(lagMs, now - dueAt);
+    writes[turn % streams]?.(Math.floor(turn / streams));
+  }
+  return lagMs;
 }
 
 function token(): string {
@@ -41,22 +59,11 @@ function token(): string {
 }
 
 const feed = service("feed", {
-  /** Returns the longest time by which a write was behind its schedule, in milliseconds. */
   write: (ctx, input: Feed) =>
-    ctx.run("write", async (step) => {
-      const { run, stream, streams, items, intervalMs } = input;
-      const writer = step.stream(`${run}${stream}`);
+    ctx.run("write", (step) => {
+      const writer = step.stream(`${input.run}${input.stream}`);
       const text = token();
-      // The writers are spread evenly over one interval.
-      const startAt = (await allStarted(input)) + (intervalMs * stream) / streams;
-      let lagMs = 0;
-      for (let index = 0; index < items; index++) {
-        const dueAt = startAt + index * intervalMs;
-        await wait(Math.max(1, Math.round(dueAt - performance.now())));
-        lagMs = Math.max(lagMs, performance.now() - dueAt);
-        writer.write({ index, writtenAt: monotonicMicros(), text });
-      }
-      return lagMs;
+      return writeOnSchedule(input, (index) => writer.write({ index, writtenAt: monotonicMicros(), text }));
     }),
 });
 

@@ -14,7 +14,7 @@ import { sleeperCells } from "./sleepers.ts";
 import { stallCells } from "./stalls/stall-cells.ts";
 import { storedCells } from "./stored.ts";
 import { chatCell } from "./streams/chat.ts";
-import { streamsCell } from "./streams/streams.ts";
+import { streamsCells } from "./streams/streams.ts";
 
 /** Returns true if a contender appears in a cell, either with a measurement or with a reason why it cannot be measured. */
 export function takesPart({ name, scenarios }: Contender, cell: Cell): boolean {
@@ -32,7 +32,7 @@ export const allCells: readonly Cell[] = [
   ...storedCells,
   ...pageCells,
   ...stallCells,
-  streamsCell,
+  ...streamsCells,
   chatCell,
   ...overloadCells,
   ...clusterCells,

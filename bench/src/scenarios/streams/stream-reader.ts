@@ -51,7 +51,9 @@ export class StreamReader implements Disposable {
     const text = this.#incomplete + chunk;
     const end = text.lastIndexOf("\n") + 1;
     this.#incomplete = text.slice(end);
-    for (const [, index, writtenAt] of text.slice(0, end).matchAll(ITEM)) {
+    const lines = text.slice(0, end);
+    for (let match = ITEM.exec(lines); match !== null; match = ITEM.exec(lines)) {
+      const [, index, writtenAt] = match;
       if (Number(index) <= this.#lastIndex) {
         this.misordered += 1;
         continue;

@@ -12,30 +12,32 @@ import { startStreamServer, type StreamServer } from "./stream-server.ts";
 
 const ITEMS_PER_SECOND = 20;
 /** A full run spans at least two checkpoints at the default `checkpoint.interval`. */
-const FULL = { streams: 1_000, warmupSeconds: 5, seconds: 30 };
-const QUICK = { streams: 50, warmupSeconds: 1, seconds: 2 };
+const FULL = { share: 1, warmupSeconds: 5, seconds: 30 };
+const QUICK = { share: 1 / 20, warmupSeconds: 1, seconds: 2 };
 /** An item is lost if it has not arrived this long after all writers have completed. */
 const LOST_AFTER_MS = 10_000;
 const NANOS_PER_MS = 1e6;
 const CHECKPOINTS = "holdfast_checkpoint_seconds_count";
 
-export const streamsCell: Cell = {
+export const streamsCells: readonly Cell[] = [500, 1_000].map((streams) => ({
   scenario: "streams",
-  title: "1,000 streams of 20 items per second: p99 latency from the write to the reader",
-  connections: FULL.streams,
+  title: "Streams of 20 items per second: p99 latency from the write to the reader",
+  connections: streams,
   unit: "ms",
   better: "lower",
   quickRoundsMax: 1,
   ignoresDuration: true,
   isApart: true,
   contenders: ["holdfast"],
-  measure,
-};
+  measure: (stage) => measure(stage, streams),
+}));
 
-async function measure(stage: Stage): Promise<Measurement> {
-  const { streams, warmupSeconds, seconds } = stage.quick ? QUICK : FULL;
+async function measure(stage: Stage, fullStreams: number): Promise<Measurement> {
+  const { share, warmupSeconds, seconds } = stage.quick ? QUICK : FULL;
+  const streams = fullStreams * share;
   await using server = await startStreamServer(stage);
-  await runStreams(server, "warm-up-", streams, warmupSeconds);
+  // V8 discards optimized code when the first streams end, so one warm-up would leave the server recompiling.
+  for (const run of ["warm-up-a-", "warm-up-b-"]) await runStreams(server, run, streams, warmupSeconds);
   return await runStreams(server, "measured-", streams, seconds);
 }
 
