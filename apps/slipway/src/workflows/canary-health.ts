@@ -5,9 +5,12 @@ import type { InstanceProblem } from "../model/canary.ts";
 import type { Instance } from "../model/interfaces/region.ts";
 import { parsePlan } from "../model/plan.ts";
 import type { Machine } from "./machine.ts";
+import { until, whileFirst, type Claim } from "./precedence.ts";
 
 /** How long an instance must run after a crash. An instance in a crash loop can be healthy between its crashes. */
 const STABLE_MS = 10_000;
+/** The interval between checks of unhealthy instances. Any change of an instance also triggers a check, through its event. */
+export const RECHECK_MS = 1_000;
 
 /** Returns the reason why a canary must not advance or go live. Returns undefined if it is healthy or already live. */
 export async function instanceProblem(
@@ -29,6 +32,30 @@ export async function instanceProblem(
   });
   const tolerated = plan.settings.ready === "all but one" && plan.regions.length > 1 ? 1 : 0;
   return problems.toSorted((one, other) => Number(other.isFatal) - Number(one.isFatal))[tolerated];
+}
+
+/**
+ * Returns true if the canary is healthy or already live. Waits up to `STABLE_MS` for an instance that has just restarted.
+ *
+ * @throws TerminalError "interrupted" if the request must yield during the wait.
+ */
+export async function becomesHealthy(
+  machine: Machine,
+  claim: Claim,
+  cancelled: AbortSignal,
+): Promise<boolean> {
+  const { database, clock } = machine;
+  const check = (): Promise<InstanceProblem | undefined> =>
+    instanceProblem(machine, database.read, claim.request.deployment);
+  if ((await check()) === undefined) return true;
+  const deadline = clock.now() + STABLE_MS;
+  await whileFirst(machine, claim, cancelled, (signal) =>
+    until(machine, signal, async () => ({
+      isMet: (await check())?.isFatal !== false || clock.now() >= deadline,
+      recheckAt: clock.now() + RECHECK_MS,
+    })),
+  );
+  return (await check()) === undefined;
 }
 
 function problemIn(region: string, instances: readonly Instance[], now: number): InstanceProblem | undefined {

@@ -50,7 +50,7 @@ describe("a canary rollout", () => {
     );
   });
 
-  it("rolls back at once, keeps the evidence, and stops the canary only after it has drained", async () => {
+  it("rolls back immediately, keeps the evidence, and stops the canary only after it has drained", async () => {
     await using test = await open();
     const { world, own, live, next, fra } = test;
     const request = Promise.withResolvers<void>();
@@ -283,6 +283,25 @@ describe("a canary with unhealthy instances", () => {
     await own.serve(7);
     assert.deepEqual([await world.statusOf(next), own.live, own.split], ["failed", live, undefined]);
   });
+
+  it("goes live ten seconds after a single restart between its last step and the switch", async () => {
+    await using test = await open();
+    const { world, own, next, live } = test;
+    const { database, clock } = world.machine;
+    const change = database.change.bind(database);
+    const at = clock.now();
+    database.change = async (work) => {
+      const result = await change(work);
+      if ((await readCanary(database.read, next)).state === "promoted")
+        report(test, { startedAt: at, lastExit: { at, reason: "exit code 1", lastLines: [] } });
+      return result;
+    };
+    const promotion = own.canaries.act("promote", next, ADA).catch((error) => error);
+    await world.advance("5s");
+    assert.deepEqual([await world.statusOf(next), own.live], ["verifying", live]);
+    await world.advance("10s");
+    assert.deepEqual([(await promotion).outcome, own.live], ["changed", next]);
+  });
 });
 
 describe("a user's action on a rollout", () => {
@@ -315,7 +334,7 @@ describe("a user's action on a rollout", () => {
   });
 
   for (const action of ["abort", "cancel"]) {
-    it(`takes the traffic at once on ${action}, and drains the canary`, async () => {
+    it(`immediately removes the canary's traffic on ${action}, and drains the canary`, async () => {
       await using test = await open();
       const { world, own, next, live, fra } = test;
       const request = Promise.withResolvers<void>();

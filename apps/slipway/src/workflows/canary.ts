@@ -18,13 +18,10 @@ import { advanceCanary, dueAt, endCanary, evidenceOf, stepsOf, type Canary } fro
 import { UNDER_WAY } from "../model/deployment-status.ts";
 import { parsePlan } from "../model/plan.ts";
 import { PRODUCTION } from "../model/production.ts";
-import { instanceProblem } from "./canary-health.ts";
+import { instanceProblem, RECHECK_MS } from "./canary-health.ts";
 import { awaitRequests } from "./long-requests.ts";
 import { shownStep, type Machine } from "./machine.ts";
 import { requireFirst, standing, until, whileFirst, type Claim } from "./precedence.ts";
-
-/** The interval between checks of unhealthy instances. Any change of an instance also triggers a check, through its event. */
-const RECHECK_MS = 1_000;
 
 interface Decision {
   readonly isNeeded: boolean;
@@ -107,8 +104,8 @@ function unavailable(why: string): TerminalError {
 }
 
 /**
- * Sends a growing share of traffic to a started deployment, and resolves when the deployment may go live. If this function or
- * the following switch is interrupted or fails, the caller must call `withdrawCanary` and then `standDown`.
+ * Sends a growing share of traffic to a started deployment, and resolves when the deployment may go live. If this function
+ * throws, or if the following switch is interrupted, the caller must call `withdrawCanary` and then `standDown`.
  */
 export async function rollOut(ctx: Context, machine: Machine, claim: Claim): Promise<void> {
   const { deployment } = claim.request;
