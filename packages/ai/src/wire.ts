@@ -43,7 +43,7 @@ export type Submission = { readonly id: string } & (
 /** A request to the route. */
 export type Action =
   | { readonly type: "messages" }
-  /** `version` is that of the history that the page shows, if the page has submitted nothing since it loaded it. */
+  /** `version` identifies the history that the page has loaded. The page omits it after its first submission. */
   | { readonly type: "latest"; readonly version?: number | undefined }
   | { readonly type: "submit"; readonly submission: Submission }
   | { readonly type: "follow"; readonly invocationId: string; readonly after?: string | undefined }
