@@ -45,11 +45,11 @@ function writeOnSchedule(feed: Feed, write: Write): Promise<number> {
 async function pace({ streams, items, intervalMs }: Feed, writes: readonly Write[]): Promise<number> {
   const startAt = performance.now();
   let [now, lagMs] = [startAt, 0];
-  for (let turn = 0; turn < streams * items; turn++) {
-    const dueAt = startAt + (turn * intervalMs) / streams;
+  for (let slot = 0; slot < streams * items; slot++) {
+    const dueAt = startAt + (slot * intervalMs) / streams;
     for (; now < dueAt; now = performance.now()) await wait(1);
     lagMs = Math.max(lagMs, now - dueAt);
-    writes[turn % streams]?.(Math.floor(turn / streams));
+    writes[slot % streams]?.(Math.floor(slot / streams));
   }
   return lagMs;
 }

@@ -46,7 +46,7 @@ export interface AppSettings {
   readonly cpus?: number;
   /** The port that the image listens on in its container. Default: the exposed port. */
   readonly port?: number;
-  /** The steps in which a new version receives traffic. Default: the version receives all traffic at once. */
+  /** The steps in which a new version receives traffic. Default: the version receives all traffic in one step. */
   readonly canary?: CanarySettings;
   /** The documents of the patch file next to `slipway.json`. */
   readonly kubernetes?: readonly PatchDocument[];

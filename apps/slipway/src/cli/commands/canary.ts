@@ -5,7 +5,10 @@ import type { CanaryResult } from "../../operations/canaries.ts";
 import type { CanaryAction } from "../../operations/canary-view.ts";
 import type { Runner } from "../runner.ts";
 
-export const SKIP_CANARY = ["--skip-canary", "switch all traffic at once, without a canary rollout"] as const;
+export const SKIP_CANARY = [
+  "--skip-canary",
+  "switch all traffic in one step, without a canary rollout",
+] as const;
 
 const DESCRIPTIONS: Readonly<Record<CanaryAction, string>> = {
   promote: "Skip the remaining steps and make the canary live.",

@@ -80,7 +80,7 @@ export class ReplicaSet {
   poll(isUrgent: boolean): void {
     this.#follow();
     for (const replica of this.#replicas.values()) {
-      // An outage of the API server is no evidence that a replica has exited.
+      // An outage of the API server does not prove that a replica has exited.
       if (!this.mirror.isCurrent) replica.failingSince = undefined;
       const intervalMs = isUrgent && replica.failure === undefined ? FAST_POLL_MS : POLL_MS;
       if (isRunning(replica.pod) && performance.now() - replica.polledAt >= intervalMs)
