@@ -121,18 +121,23 @@ describe("a page whose submission has failed", () => {
   });
 });
 
-it("does not resume the answer to a question that the page does not show", async () => {
-  await using harness = await open(scriptedModel(["One."], ["Two."]));
-  const other = await harness.tab();
-  await other.sendMessage({ text: "First" });
-  const tab = await harness.tab();
-  await other.sendMessage({ text: "Second" });
-  await tab.resumeStream();
-  assert.deepEqual(
-    [tab.shown, tab.error?.message],
-    [["First", "One."], "The chat has later messages. Reload the chat."],
-  );
-});
+for (const hasSubmitted of [false, true])
+  it(`does not resume the answer to another tab's question after a ${hasSubmitted ? "submission" : "load"}`, async () => {
+    await using harness = await open(scriptedModel(["One."], ["Two."]));
+    const first = await harness.tab();
+    await first.sendMessage({ text: "First" });
+    await until(async () => (await harness.latest()).version === 2);
+    const second = await harness.tab();
+    const [tab, other] = hasSubmitted ? [first, second] : [second, first];
+    await tab.resumeStream();
+    assert.deepEqual([tab.shown, tab.error], [["First", "One."], undefined]);
+    await other.sendMessage({ text: "Second" });
+    await tab.resumeStream();
+    assert.deepEqual(
+      [tab.shown, tab.error?.message],
+      [["First", "One."], "This page does not show the chat's last message. Reload the chat."],
+    );
+  });
 
 describe("the history", () => {
   for (const callback of ["prepareStep", "toModelOutput", "onStepEnd"])

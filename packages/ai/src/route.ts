@@ -90,11 +90,12 @@ async function perform(
     }
     case "latest": {
       const latest = await call(client, chat.latest, chatId);
-      const { version = latest.version } = action;
-      const added = version < latest.version ? await readEntries(client, chat, chatId, version) : [];
+      if (await showsLastQuestion({ client, chat }, chatId, action, latest.version))
+        return Response.json(latest);
       // The page would show the answer under a different question.
-      if (!added.some(({ role }) => role === "user")) return Response.json(latest);
-      return new Response("The chat has later messages. Reload the chat.", { status: 409 });
+      return new Response("This page does not show the chat's last message. Reload the chat.", {
+        status: 409,
+      });
     }
     case "submit":
       return Response.json({ invocationId: await submit(action.submission) });
@@ -121,18 +122,28 @@ function call<Args extends readonly unknown[], Output>(
   return client.call(handler, ...(args as never)) as Promise<Output>;
 }
 
-async function readEntries(
-  client: ChatClient,
-  chat: ChatDefinition,
-  chatId: string,
-  from = 0,
-): Promise<UIMessage[]> {
+async function readEntries(client: ChatClient, chat: ChatDefinition, chatId: string): Promise<UIMessage[]> {
   const entries: UIMessage[] = [];
   for (;;) {
-    const page = await call(client, chat.entries, chatId, from + entries.length);
+    const page = await call(client, chat.entries, chatId, entries.length);
     if (page.length === 0) return entries;
     entries.push(...page);
   }
+}
+
+/** Returns true if the page shows the last user message among the first `length` entries of the history. */
+async function showsLastQuestion(
+  { client, chat }: Pick<ChatRouteOptions, "client" | "chat">,
+  chatId: string,
+  { version, questionId }: Action & { type: "latest" },
+  length: number,
+): Promise<boolean> {
+  if (version === undefined && questionId === undefined) return true;
+  for (let index = length - 1; index >= (version ?? 0); index--) {
+    const [entry] = await call(client, chat.entries, chatId, index);
+    if (entry?.role === "user") return version === undefined && entry.id === questionId;
+  }
+  return true;
 }
 
 /** Responds with the stream events of one invocation. Closing the response does not affect the invocation. */

@@ -49,6 +49,8 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   readonly #options: ChatTransportOptions;
   /** The version of the history that `messages` returned, by chat. A submission removes it. */
   readonly #versions = new Map<string, number>();
+  /** The ID of the page's last user message at the time of its last submission, by chat. */
+  readonly #questionIds = new Map<string, string | undefined>();
   /** The submission that is being answered, by chat. */
   readonly #submissions = new Map<string, Submission>();
   /** The IDs of the user messages whose submission the route has not confirmed. */
@@ -89,6 +91,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     if (submission.type !== "respond")
       this.#lastMessages.set(options.chatId, new Set([JSON.stringify(submission.message)]));
     this.#versions.delete(options.chatId);
+    this.#questionIds.set(options.chatId, options.messages.findLast(({ role }) => role === "user")?.id);
     this.#submissions.set(options.chatId, submission);
     const { invocationId } = await this.#json<{ invocationId: string }>(options, {
       type: "submit",
@@ -105,6 +108,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     const { invocationId, message, version, isUnfinished } = await this.#json<Latest>(caller, {
       type: "latest",
       version: this.#versions.get(caller.chatId),
+      questionId: this.#questionIds.get(caller.chatId),
     });
     const stored = message?.role === "assistant" ? chunksOf(message) : [];
     // This reason keeps `useChat` from retrying the answer automatically.

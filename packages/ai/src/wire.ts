@@ -43,8 +43,12 @@ export type Submission = { readonly id: string } & (
 /** A request to the route. */
 export type Action =
   | { readonly type: "messages" }
-  /** `version` identifies the history that the page has loaded. The page omits it after its first submission. */
-  | { readonly type: "latest"; readonly version?: number | undefined }
+  /** A page sends the `version` of the history that it has loaded or, after a submission, the ID of its last user message. */
+  | {
+      readonly type: "latest";
+      readonly version?: number | undefined;
+      readonly questionId?: string | undefined;
+    }
   | { readonly type: "submit"; readonly submission: Submission }
   | { readonly type: "follow"; readonly invocationId: string; readonly after?: string | undefined }
   | { readonly type: "stop"; readonly submission?: Submission | undefined };
