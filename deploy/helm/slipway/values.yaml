@@ -51,8 +51,8 @@ edge:
   replicas: 2
   # The addresses or ranges of your ingress controller. Required with `ingress` or `httpRoute`.
   trustProxies: []
-  # How long a terminating replica keeps accepting requests. Your ingress controller must remove the replica within this time.
-  preStopSeconds: 30
+  # How long a stopping replica keeps accepting requests. Your ingress controller must remove the replica within this time.
+  shutdownDelaySeconds: 30
   resources:
     requests: { cpu: 250m, memory: 256Mi }
     limits: { memory: 1Gi }

@@ -59,6 +59,14 @@ describe("the Helm chart", { skip: toolMissing("helm") }, () => {
     assert.deepEqual(after["Deployment/slipway-edge-here"], before["Deployment/slipway-edge-here"]);
   });
 
+  it("lets the replica delay its own shutdown, because it also stops without being deleted", async () => {
+    const objects = await render({ edge: { shutdownDelaySeconds: 20 } });
+    const { containers, terminationGracePeriodSeconds } =
+      objects["Deployment/slipway-edge-here"].spec.template.spec;
+    assert.ok(containers[0].args.includes("--shutdown-delay=20"));
+    assert.deepEqual([containers[0].lifecycle, terminationGracePeriodSeconds], [undefined, 65]);
+  });
+
   it("installs only the edge and the permissions in a remote cluster", async () => {
     const objects = await render({ server: { enabled: false }, region: { name: "us" } });
     assert.deepEqual(Object.keys(objects).toSorted(), [

@@ -47,8 +47,8 @@ spec:
       annotations: {{ toJson .Values.edge.podAnnotations }}
     spec:
       serviceAccountName: {{ $name }}
-      # After the preStop sleep, a replica allows 30 seconds for in-flight requests.
-      terminationGracePeriodSeconds: {{ add .Values.edge.preStopSeconds 45 }}
+      # After the shutdown delay, a replica allows 30 seconds for in-flight requests.
+      terminationGracePeriodSeconds: {{ add .Values.edge.shutdownDelaySeconds 45 }}
       {{- include "slipway.pod" (list . .Values.edge) | nindent 6 }}
       topologySpreadConstraints:
         {{- range $key, $action := dict "kubernetes.io/hostname" "DoNotSchedule" "topology.kubernetes.io/zone" "ScheduleAnyway" }}
@@ -69,8 +69,8 @@ spec:
           args:
             - edge
             - --region={{ .Values.region.name }}
-            # The preStop sleep already delays the shutdown.
-            - --shutdown-delay=0
+            # A preStop hook would not delay a replica that stops itself, and would keep a restarting replica ready.
+            - --shutdown-delay={{ .Values.edge.shutdownDelaySeconds }}
             {{- with .Values.edge.trustProxies }}
             - {{ printf "--trust-proxies=%s" (join "," .) | quote }}
             {{- end }}
@@ -90,9 +90,6 @@ spec:
             httpGet: { path: /live, port: admin }
             timeoutSeconds: 5
             failureThreshold: 6
-          lifecycle:
-            preStop:
-              sleep: { seconds: {{ .Values.edge.preStopSeconds }} }
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
