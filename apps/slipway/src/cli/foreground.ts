@@ -263,15 +263,15 @@ export class Foreground {
   }
 
   #welcome(project: string): void {
-    const { command, view, terminal, address } = this.#parts;
+    const { command, config, view, terminal, address } = this.#parts;
     // With --once, Slipway exits immediately, so suggestions would be useless.
     if (this.#isWelcome || command.once) return;
     this.#isWelcome = true;
     const dashboard = address.replace("127.0.0.1", "localhost");
     const hasKeys = terminal.keys !== undefined;
-    view.print(
-      welcome({ words: this.#words, dashboard, pid: process.pid, project, hasKeys }, terminal.style),
-    );
+    const isImagesOnly = config.applications === "images";
+    const facts = { words: this.#words, dashboard, pid: process.pid, project, hasKeys, isImagesOnly };
+    view.print(welcome(facts, terminal.style));
   }
 
   /** Listens for signals and, in a terminal, for key presses. Returns a function that stops listening. */

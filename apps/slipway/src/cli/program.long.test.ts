@@ -42,6 +42,15 @@ describe("the command line", () => {
     assert.match((await harness.run("--version")).output, /^\d+\.\d+\.\d+\s*$/);
   });
 
+  it("checks the build tools only if source code can be deployed", async () => {
+    await using harness = await CommandHarness.open();
+    const checksGo = async (...words) =>
+      JSON.parse(
+        (await harness.run("doctor", "--json", "--edge-port=0", "--control-port=0", ...words)).output,
+      ).some(({ subject }) => subject === "Go");
+    assert.deepEqual([await checksGo(), await checksGo("--applications", "images")], [true, false]);
+  });
+
   it("reports an invalid settings directory when deploying an image", async () => {
     await using harness = await CommandHarness.open();
     const { code, errors } = await harness.run("deploy", import.meta.filename, "--image", "r.example/api");

@@ -142,13 +142,18 @@ export interface WelcomeFacts {
   readonly pid: number;
   readonly project: string;
   readonly hasKeys: boolean;
+  readonly isImagesOnly: boolean;
 }
 
 /** Returns the welcome message: the dashboard's URL and three things to try. */
-export function welcome({ words, dashboard, pid, project, hasKeys }: WelcomeFacts, style: Style): string {
+export function welcome(facts: WelcomeFacts, style: Style): string {
+  const { words, dashboard, pid, project, hasKeys, isImagesOnly } = facts;
   const { bold, dim } = style;
   const rows = [
-    [commandText(words, "deploy path/to/app"), "deploy your own application"],
+    [
+      commandText(words, isImagesOnly ? "deploy --image IMAGE" : "deploy path/to/app"),
+      "deploy your own application",
+    ],
     [
       commandText(words, `rollback ${project}`),
       "roll back to the previous version (after a second deployment)",

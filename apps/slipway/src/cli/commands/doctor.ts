@@ -67,7 +67,6 @@ async function examine({ caller, options }: CommandContext): Promise<readonly Fi
   const isRunning = run !== undefined && isAlive(run.pid);
   const { isServing } = await import("../../platform/left-running.ts");
   const { examineConnectors } = await import("../../platform/examine-connectors.ts");
-  const buildsImages = config.containers !== undefined || config.kubernetes.length > 0;
   const edge = {
     subject: "visitors",
     isFine: true,
@@ -76,7 +75,7 @@ async function examine({ caller, options }: CommandContext): Promise<readonly Fi
   const visitors = async (): Promise<Finding> =>
     (await isServing(dataDirectory)) ? edge : freePort("visitors", edgePort);
   return [
-    ...(await Promise.all([...TOOLS.map(findTool), ...(buildsImages ? [findBuildah()] : [])])),
+    ...(await findBuildTools(config)),
     freeSpace(dataDirectory),
     ...(await findDatabase(config, isRunning)),
     ...(await examineConnectors(config)),
@@ -111,6 +110,12 @@ async function findBackups(dataDirectory: string): Promise<readonly Finding[]> {
   if (status === undefined) return [];
   const { isFine, lines } = reportBackups(status, Date.now());
   return [{ subject: "backups", isFine, text: lines.join(" ") }];
+}
+
+async function findBuildTools({ applications, containers, kubernetes }: Config): Promise<readonly Finding[]> {
+  if (applications === "images") return [];
+  const buildsImages = containers !== undefined || kubernetes.length > 0;
+  return Promise.all([...TOOLS.map(findTool), ...(buildsImages ? [findBuildah()] : [])]);
 }
 
 async function findTool({ subject, command, without }: (typeof TOOLS)[number]): Promise<Finding> {
