@@ -53,6 +53,21 @@ test("a canary that fixes fast failures is not slow", () => {
     assert.equal(verdictOf(counts([5_000, status, 1]), counts([500, 200, 80])), "healthy");
 });
 
+test("client disconnects are compared separately from errors", () => {
+  const abandoning = (abandoned, ...groups) => ({ ...counts([abandoned, 499, 20], ...groups), abandoned });
+  const live = abandoning(3_000, [16_900, 200, 20], [100, 500, 20]);
+  for (const [canary, verdict, reason] of [
+    [abandoning(160, [835, 200, 20], [5, 500, 20]), "healthy", /within the limits/],
+    [abandoning(0, [900, 200, 20], [100, 500, 20]), "unhealthy", /server errors in 100 of/],
+    [abandoning(0, [800, 200, 20], [200, 404, 20]), "unhealthy", /client errors in 200 of/],
+    [abandoning(300, [700, 200, 20]), "unhealthy", /client disconnects in 300 of/],
+  ]) {
+    assert.equal(verdictOf(live, canary), verdict);
+    assert.match(compareVersions(live, canary).reason, reason);
+  }
+  assert.equal(verdictOf(LIVE, abandoning(60, [940, 200, 20])), "unhealthy");
+});
+
 test("errors count during the warm-up, and a stall early in a step is not a slow release", () => {
   assert.equal(verdictOf(LIVE, withoutWarmUp(counts([50, 500, 1]), 0), {}, 0), "unhealthy");
   const stalled = counts([900, 200, 20], [100, 200, 900]);

@@ -46,7 +46,7 @@ interface Check {
   readonly finding: string;
 }
 
-type ErrorKind = "serverErrors" | "clientErrors";
+type ErrorKind = "serverErrors" | "clientErrors" | "abandoned";
 
 interface Share {
   readonly count: number;
@@ -61,6 +61,8 @@ const PROOF_OF_HARM = 10;
 /** The log-likelihood ratio that rules out an increase of twice a limit. It corresponds to a confidence of 99%. */
 const PROOF_OF_HEALTH = 3;
 const CLIENT_ERROR_LIMIT = 0.1;
+/** The tolerance for abandoned requests grows by this part of the live version's share, which varies with the clients. */
+const ABANDONED_GROWTH = 0.25;
 /** The tolerated increase in the share of slow requests, at each percentile of the live version. */
 const SLOW_LIMITS = [
   { percent: 50, limit: 0.1 },
@@ -144,23 +146,27 @@ function checksOf(
   latencyFactor: number,
 ): readonly Check[] {
   const errors = (kind: ErrorKind, name: string): Omit<Check, "limit" | "toleratesBursts"> => {
-    // The error of an incomplete response can arrive in a later period than its request.
-    const [ofLive, ofCanary] = [
-      { count: Math.min(live[kind], live.requests), of: live.requests },
-      { count: Math.min(canary[kind], canary.requests), of: canary.requests },
-    ];
+    const [ofLive, ofCanary] = [errorShare(live, kind), errorShare(canary, kind)];
     const finding = `The canary had ${name} in ${shareText(ofCanary)}, and the live version in ${shareText(ofLive)}.`;
     return { name, live: ofLive, canary: ofCanary, finding };
   };
   // A request that fails is often fast. If the canary fixes such requests, they can become slow or turn into client errors.
   const fixed = (kind: ErrorKind): number =>
-    Math.max(0, live[kind] / live.requests - canary[kind] / canary.requests);
+    Math.max(0, -increaseOf(errorShare(live, kind), errorShare(canary, kind)));
   const fixedErrors = fixed("serverErrors") + fixed("clientErrors");
   return [
     { ...errors("serverErrors", "server errors"), limit: errorIncrease / 100, toleratesBursts: false },
     {
       ...errors("clientErrors", "client errors"),
       limit: CLIENT_ERROR_LIMIT + fixed("serverErrors"),
+      toleratesBursts: true,
+    },
+    {
+      ...errors("abandoned", "client disconnects"),
+      limit:
+        errorIncrease / 100 +
+        (ABANDONED_GROWTH * (live.abandoned ?? 0)) / live.requests +
+        fixed("serverErrors"),
       toleratesBursts: true,
     },
     ...latencyChecks(timed(live), timed(canary), latencyFactor, fixedErrors),
@@ -226,6 +232,14 @@ function evidenceAgainst(increase: number, live: Share, canary: Share): number {
 function divergence({ count, of }: Share, expected: number): number {
   const term = (seen: number, share: number): number => (seen === 0 ? 0 : seen * Math.log(seen / of / share));
   return term(count, expected) + term(of - count, 1 - expected);
+}
+
+/** The kinds do not overlap, so that fewer errors of one kind cannot hide more errors of another. */
+function errorShare(counts: TrafficCounts, kind: ErrorKind): Share {
+  const { requests, serverErrors, clientErrors, abandoned = 0 } = counts;
+  const count = { serverErrors, clientErrors: clientErrors - abandoned, abandoned }[kind];
+  // The error of an incomplete response can arrive in a later period than its request.
+  return { count: Math.min(count, requests), of: requests };
 }
 
 function inFlightShare({ requests, inFlight = 0 }: TrafficCounts): Share {

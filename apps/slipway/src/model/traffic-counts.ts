@@ -21,6 +21,8 @@ export interface TrafficCounts {
    * sum over all samples is the number of requests in flight. Set only for a route with a canary.
    */
   inFlight?: number;
+  /** The client errors in which the client disconnected while it waited for an instance. Set only for a route with a canary. */
+  abandoned?: number;
 }
 
 /** Requests to one environment in the interval that starts at `at`. Several samples of the same interval add up. */
@@ -77,6 +79,7 @@ export function addCounts(sum: TrafficCounts, more: TrafficCounts): void {
   sum.clientErrors += more.clientErrors;
   sum.serverErrors += more.serverErrors;
   if (more.inFlight !== undefined) sum.inFlight = (sum.inFlight ?? 0) + more.inFlight;
+  if (more.abandoned !== undefined) sum.abandoned = (sum.abandoned ?? 0) + more.abandoned;
   for (let bucket = 0; bucket < more.latency.length; bucket++)
     sum.latency[bucket] = (sum.latency[bucket] ?? 0) + (more.latency[bucket] ?? 0);
 }

@@ -186,10 +186,10 @@ describe("a route with a canary", () => {
     assert.deepEqual(harness.countedByVersion(), { "one fra shop-1": [1, 0], "one fra shop-2": [1, 1] });
   });
 
-  for (const [name, hasHeaders, isByInstance, errors] of [
-    ["counts a response that the instance cuts off as an error", true, true, 1],
-    ["counts a request that the client abandons before the response as an error", false, false, 1],
-    ["does not count a response that the client abandons as an error", true, false, 0],
+  for (const [name, hasHeaders, isByInstance, errors, abandoned] of [
+    ["counts a response that the instance cuts off as an error", true, true, 1, 0],
+    ["counts a request that the client abandons before the response separately", false, false, 0, 1],
+    ["does not count a response that the client abandons as an error", true, false, 0, 0],
   ])
     it(`${name} in the comparison`, async () => {
       const received = Promise.withResolvers();
@@ -207,7 +207,8 @@ describe("a route with a canary", () => {
       else client.socket.resetAndDestroy();
       await Promise.all(closed);
       const samples = harness.edge.takeSamples();
-      const sum = (key, all) => all.reduce((total, each) => total + each[key], 0);
+      const sum = (key, all) => all.reduce((total, each) => total + (each[key] ?? 0), 0);
+      assert.equal(sum("abandoned", samples), abandoned);
       assert.deepEqual([sum("requests", samples), sum("serverErrors", samples)], [1, errors]);
       assert.equal(sum("serverErrors", sumByInterval(samples, Infinity)), 0);
     });

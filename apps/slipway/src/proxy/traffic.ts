@@ -58,12 +58,12 @@ export class Traffic {
     request.status ||= status;
     request.countedFor ??= request.environment;
     this.#moveInFlight(request, undefined);
-    this.#add(request, status, false);
+    const sample = this.#add(request, status, false);
+    if (isAbandoned && sample !== undefined) sample.abandoned = (sample.abandoned ?? 0) + 1;
     request.environment = undefined;
-    if (isAbandoned) this.countIncomplete(request);
   }
 
-  /** Adds a server error to the canary comparison for a counted request that did not receive a complete response. */
+  /** Adds a server error to the canary comparison for a counted request whose response the instance has aborted. */
   countIncomplete({ countedFor, canary, status }: Measured): void {
     if (countedFor === undefined || canary === undefined || status >= SERVER_ERROR) return;
     this.#sampleOf(countedFor, canary, true).serverErrors += 1;
@@ -92,10 +92,15 @@ export class Traffic {
     sample.inFlight = (sample.inFlight ?? 0) + change;
   }
 
-  #add({ environment, canary, arrivedAt, headersAt }: Measured, status: number, isFallback: boolean): void {
-    if (environment === undefined) return;
+  #add(
+    { environment, canary, arrivedAt, headersAt }: Measured,
+    status: number,
+    isFallback: boolean,
+  ): TrafficSample | undefined {
+    if (environment === undefined) return undefined;
     const sample = this.#sampleOf(environment, canary, isFallback);
     countRequest(sample, status, (headersAt || performance.now()) - arrivedAt);
+    return sample;
   }
 
   #sampleOf(environment: string, canary: SampleVersion | undefined, isFallback: boolean): TrafficSample {
