@@ -1,5 +1,7 @@
 /** Checks a canary's instances. Request counts cannot replace this check, because a canary can fail after its last request. */
 
+import { TerminalError } from "@holdfast/sdk";
+
 import type { Reader } from "../database/database.ts";
 import type { InstanceProblem } from "../model/canary.ts";
 import type { Instance } from "../model/interfaces/region.ts";
@@ -11,6 +13,10 @@ import { until, whileFirst, type Claim } from "./precedence.ts";
 const STABLE_MS = 10_000;
 /** The interval between checks of unhealthy instances. Any change of an instance also triggers a check, through its event. */
 export const RECHECK_MS = 1_000;
+/** The timeout of the last request before the switch. */
+const RESPONSE_MS = 30_000;
+const STATUS_CLIENT_ERROR = 400;
+const STATUS_SERVER_ERROR = 500;
 
 /** Returns the reason why a canary must not advance or go live. Returns undefined if it is healthy or already live. */
 export async function instanceProblem(
@@ -35,15 +41,53 @@ export async function instanceProblem(
 }
 
 /**
- * Returns true if the canary is healthy or already live. Waits up to `STABLE_MS` for an instance that has just restarted.
+ * Returns true if the canary can go live or is already live.
  *
- * @throws TerminalError "interrupted" if the request must yield during the wait.
+ * @throws TerminalError "smoke_failed" if its instances run but do not work, or "interrupted" if the request must yield.
  */
-export async function becomesHealthy(
+export async function isReadyForSwitch(
   machine: Machine,
   claim: Claim,
   cancelled: AbortSignal,
 ): Promise<boolean> {
+  if (!(await becomesHealthy(machine, claim, cancelled))) return false;
+  await requireResponse(machine, claim, cancelled);
+  // An instance that hung may have been restarted during the request.
+  return becomesHealthy(machine, claim, cancelled);
+}
+
+/** Sends a request to the canary, because periodic health checks are too slow and ignore the status. Retries for `STABLE_MS`. */
+async function requireResponse(machine: Machine, claim: Claim, cancelled: AbortSignal): Promise<void> {
+  const { database, clock, edge, baseDomain } = machine;
+  const { deployment } = claim.request;
+  const { plan, liveAt, label } = await database.read
+    .selectFrom("deployment")
+    .innerJoin("environment", "environment.id", "deployment.environmentId")
+    .select(["deployment.plan", "deployment.liveAt", "environment.label"])
+    .where("deployment.id", "=", deployment)
+    .executeTakeFirstOrThrow();
+  if (liveAt !== null) return;
+  const health = parsePlan(plan)?.settings.health;
+  const [path, tooHigh] = health === undefined ? ["/", STATUS_SERVER_ERROR] : [health, STATUS_CLIENT_ERROR];
+  const deadline = clock.now() + STABLE_MS;
+  await whileFirst(machine, claim, cancelled, (signal) =>
+    until(machine, signal, async () => {
+      const limit = AbortSignal.any([signal, AbortSignal.timeout(RESPONSE_MS)]);
+      const response = await edge
+        .visit(`${label}.${baseDomain}`, limit, deployment, path)
+        .catch(() => undefined);
+      signal.throwIfAborted();
+      const isMet = response !== undefined && response.status < tooHigh;
+      if (isMet || clock.now() < deadline) return { isMet, recheckAt: clock.now() + RECHECK_MS };
+      const result = response === undefined ? "did not respond to" : `returned ${response.status} for`;
+      const message = `The canary ${result} GET ${path}, so Slipway did not switch traffic to it.`;
+      throw new TerminalError(message, { code: "smoke_failed", status: 422 });
+    }),
+  );
+}
+
+/** Returns true if the canary is healthy or already live. Waits up to `STABLE_MS` for an instance that has just restarted. */
+async function becomesHealthy(machine: Machine, claim: Claim, cancelled: AbortSignal): Promise<boolean> {
   const { database, clock } = machine;
   const check = (): Promise<InstanceProblem | undefined> =>
     instanceProblem(machine, database.read, claim.request.deployment);
@@ -65,8 +109,9 @@ function problemIn(region: string, instances: readonly Instance[], now: number):
       ? { isFatal: true, reason: `The canary's instances keep failing in ${region}: ${cause}.` }
       : { isFatal: false, reason: `The canary has no healthy instance in ${region}.` };
   }
-  const isUnstable = ({ status, trouble, lastExit, startedAt = now }: Instance): boolean =>
+  const isUnstable = ({ status, isUnresponsive, trouble, lastExit, startedAt = now }: Instance): boolean =>
     status === "restarting" ||
+    isUnresponsive === true ||
     trouble !== undefined ||
     (lastExit !== undefined && now - startedAt < STABLE_MS);
   return instances.some(isUnstable)

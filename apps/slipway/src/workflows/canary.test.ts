@@ -284,6 +284,34 @@ describe("a canary with unhealthy instances", () => {
     assert.deepEqual([await world.statusOf(next), own.live, own.split], ["failed", live, undefined]);
   });
 
+  for (const isPromoted of [false, true])
+    it(`does not go live after ${isPromoted ? "a promotion" : "its last step"} if it runs but fails requests`, async () => {
+      await using test = await open();
+      const { world, own, next, live } = test;
+      world.machine.edge.brokenDeployments.add(next);
+      if (isPromoted) void own.canaries.act("promote", next, ADA).catch(() => {});
+      else await own.serve(7);
+      await world.advance("20s");
+      const { status, failure } = await world.views.deployment(next);
+      assert.deepEqual(
+        [status, failure?.code, own.live, own.split],
+        ["failed", "smoke_failed", live, undefined],
+      );
+      assert.match(failure.message, /returned 500 for GET \//);
+    });
+
+  it("goes live if its last request succeeds on a retry", async () => {
+    await using test = await open();
+    const { world, own, next, live } = test;
+    world.machine.edge.brokenDeployments.add(next);
+    const promotion = own.canaries.act("promote", next, ADA);
+    await world.advance("3s");
+    assert.equal(own.live, live);
+    world.machine.edge.brokenDeployments.delete(next);
+    await world.advance("3s");
+    assert.deepEqual([(await promotion).outcome, own.live], ["changed", next]);
+  });
+
   it("goes live ten seconds after a single restart between its last step and the switch", async () => {
     await using test = await open();
     const { world, own, next, live } = test;

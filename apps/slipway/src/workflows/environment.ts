@@ -12,7 +12,7 @@ import { findRequest, overruleEarlier, requestsToStart } from "../database/reque
 import { allowWake, transition } from "../database/transition.ts";
 import { RUNNING, type DeploymentStatus } from "../model/deployment-status.ts";
 import { bringUp, unpack, UNPACK_RETRY } from "./bring-up.ts";
-import { becomesHealthy, instanceProblem } from "./canary-health.ts";
+import { instanceProblem, isReadyForSwitch } from "./canary-health.ts";
 import { checkVersion } from "./check-version.ts";
 import { giveUp } from "./give-up.ts";
 import { storedPlan, windDown } from "./long-requests.ts";
@@ -172,7 +172,7 @@ function switchVisitors(
     describeSwitch(activation) + (lagging.length === 0 ? "" : `; not yet confirmed in ${lagging.join(", ")}`);
   return shownStep(ctx, machine, { deployment, name: "switch", describe }, async ({ signal }) => {
     // Check again, because the result of "look" may have been recorded before a crash.
-    if (request.isCanary === true && !(await becomesHealthy(machine, claim, signal)))
+    if (request.isCanary === true && !(await isReadyForSwitch(machine, claim, signal)))
       return { outcome: "not running" as const, to: deployment };
     const activation = await machine.database.change((change) =>
       activate(change, ctx.key, request, machine.clock.now()),
