@@ -12,6 +12,8 @@ region:
   namespace: apps
   # Set to false if the namespace already exists. Uninstalling never deletes the namespace.
   createNamespace: true
+  # Allows an upgrade to change the name or the namespace. Such a change takes the region's applications offline.
+  allowChange: false
   # The number of seconds for a pod to get a node, its image and its volumes.
   rolloutTimeout: 600
 

@@ -61,6 +61,14 @@ test("the chart keeps the volume and the applications", { skip }, async (t) => {
     });
   });
 
+  await t.test("because it rejects an upgrade that renames the region", async () => {
+    const upgrade = (...words) =>
+      helm(["upgrade", ...release, "--dry-run=server", ...words], { cluster, values });
+    for (const change of ["--set=region.name=eu", "--set=region.namespace=other"])
+      await assert.rejects(upgrade(change), /takes the region's applications offline/);
+    await upgrade("--set=region.name=eu,region.allowChange=true");
+  });
+
   await t.test("when it is uninstalled and installed again", async () => {
     await helm(["uninstall", "slipway", "--namespace=slipway"], { cluster });
     await until(async () => !(await cluster.has("/api/v1/namespaces/slipway/pods/slipway-0")));

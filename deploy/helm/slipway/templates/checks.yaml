@@ -5,6 +5,9 @@
 {{- if hasKey (.Values.server.config.kubernetes | default dict) .Values.region.name }}
 {{- fail (printf "`server.config.kubernetes` must not contain the region %q. Configure that region with the `region` values." .Values.region.name) }}
 {{- end }}
+{{- if regexMatch "://[^:]+:.*@" (.Values.server.config.database | default "") }}
+{{- fail "`server.config.database` is stored in a ConfigMap, so it must not contain a password. Use ?password-file=/etc/slipway-secret/NAME." }}
+{{- end }}
 {{- if and .Values.httpRoute.hostnames (not .Values.httpRoute.parentRefs) }}
 {{- fail "`httpRoute.hostnames` requires a Gateway. Set `httpRoute.parentRefs`." }}
 {{- end }}
@@ -14,5 +17,11 @@
 {{- end }}
 {{- if not .Values.edge.trustProxies }}
 {{- fail "Set `edge.trustProxies` to the addresses of your ingress controller. Otherwise applications cannot see their clients' addresses." }}
+{{- end }}
+{{- end }}
+{{- /* Without a cluster, every lookup is empty. The service account shows that the lookups work. */}}
+{{- if and .Release.IsUpgrade (not .Values.region.allowChange) (lookup "v1" "ServiceAccount" .Release.Namespace (include "slipway.account" .)) }}
+{{- if not (lookup "rbac.authorization.k8s.io/v1" "Role" .Values.region.namespace (printf "slipway-region-%s" .Values.region.name)) }}
+{{- fail "This upgrade changes `region.name` or `region.namespace`, which takes the region's applications offline. Restore the earlier values, or set `region.allowChange` to true." }}
 {{- end }}
 {{- end }}
