@@ -243,7 +243,7 @@ describe("the command line", () => {
     const second = await world.deploy();
     await world.deploy({ environment: "next" });
     const steps = [
-      [["stop", "--env", "next"], "shop has stopped. To start it again: slipway wake shop --env next"],
+      [["stop", "--env", "next"], "shop (next) has stopped. To start it again: slipway wake shop --env next"],
       [["rollback"], `${first} is live, in place of ${second}.`],
       [["promote", second], `${second} is live, in place of ${first}.`],
       [["stop", "shop"], "shop has stopped."],

@@ -128,12 +128,14 @@ function addStopAndWake(program: Command, run: Runner): void {
         if (target.kind === "deployment") await context.client.stopDeployment(target.id);
         else await context.client.stop(target.place);
         const name = target.kind === "deployment" ? target.id : target.place.project;
-        const wake = `wake ${name}${target.kind === "deployment" ? "" : environmentFlag(target.place.environment)}`;
+        const flag = target.kind === "deployment" ? "" : environmentFlag(target.place.environment);
+        const subject =
+          target.kind === "deployment" || flag === "" ? name : `${name} (${target.place.environment})`;
         const isEmpty = target.kind === "environment" && target.live === undefined;
         context.answer({ stopped: name }, () =>
           isEmpty
-            ? `${name} has no live deployment.`
-            : `${name} has stopped. To start it again: ${context.command(wake)}`,
+            ? `${subject} has no live deployment.`
+            : `${subject} has stopped. To start it again: ${context.command(`wake ${name}${flag}`)}`,
         );
       }),
     );
