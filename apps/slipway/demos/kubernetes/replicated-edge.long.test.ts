@@ -252,6 +252,17 @@ describe("a region with edge replicas", { skip }, () => {
     assert.match((await stage.slipway("doctor")).text, /2 of 2 edge replicas are ready/);
   });
 
+  step("reports routes that belong to another server, even without a deployment", async () => {
+    const routes = "configmap/slipway-routes-eu";
+    const label = (owner) => kubectl("label", "--overwrite", routes, `slipway/owner=${owner}`);
+    const owner = await kubectl("get", routes, "--output=jsonpath={.metadata.labels.slipway/owner}");
+    const reports = async () => /✗ routes eu .*restore a backup/.test((await stage.slipway("doctor")).text);
+    await label("other");
+    await stage.until("doctor reports the conflict.", reports);
+    await label(owner.trim());
+    await stage.until("doctor no longer reports the conflict.", async () => !(await reports()));
+  });
+
   step("serves a deployment only in its regions, with the same affinity on every replica", async () => {
     live = await deploy();
     const [first, second] = await Promise.all([a, b].map((replica) => request(replica, "shop.localhost")));

@@ -29,3 +29,14 @@ it("repeated redeployments keep the original source", async () => {
     original: { kind: "directory", directory: "/shop" },
   });
 });
+
+it("an environment reports a region that is no longer configured", async () => {
+  await using world = await World.open();
+  const live = await world.deploy();
+  assert.equal((await world.production()).notes, undefined);
+  world.machine.regions[0].name = "renamed";
+  assert.match(
+    (await world.production()).notes.join(),
+    new RegExp(`^fra: the region is not configured.* ${live} `),
+  );
+});

@@ -270,7 +270,7 @@ export class Views {
       const own = domains.filter(({ environmentId }) => environmentId === row.id).map(({ host }) => host);
       const { heldUpTo: upTo, heldBy, heldAt, heldReason } = row;
       const held = { upTo: upTo ?? 0, actor: heldBy ?? "", at: heldAt ?? 0, ...given("reason", heldReason) };
-      const notes = this.#notesOf(live?.id ?? "");
+      const notes = [...this.#missingRegionNotes(live), ...this.#notesOf(live?.id ?? "")];
       const canary = relevant
         .map((each) => canaryView(each, this.#core.clock.now()))
         .findLast((each) => each !== undefined && each.actions.length > 0);
@@ -308,6 +308,17 @@ export class Views {
 
   #notesOf(deployment: string): readonly string[] {
     return this.#core.regions.flatMap((region) => region.notes?.().get(deployment) ?? []);
+  }
+
+  /** A region that was renamed or removed reports nothing, so its deployments would otherwise look healthy. */
+  #missingRegionNotes(row: DeploymentRow | undefined): readonly string[] {
+    if (row?.status !== "ready") return [];
+    return (parsePlan(row.plan)?.regions ?? [])
+      .filter((region) => !this.#core.regions.some(({ name }) => name === region))
+      .map(
+        (region) =>
+          `${region}: the region is not configured, so Slipway does not serve ${row.id} there. Restore the region's name, or deploy again.`,
+      );
   }
 
   #placed(deployment: string | undefined): readonly PlacedInstance[] {

@@ -7,6 +7,7 @@ import { promisify } from "node:util";
 import type { Command } from "commander";
 
 import { buildahVersion, describeBuildah } from "../../builders/dockerfile/buildah-version.ts";
+import { reasonOf } from "../../model/error-reason.ts";
 import { listen } from "../../network/listen.ts";
 import { readConfig, type Config, type GivenSettings } from "../../platform/config.ts";
 import { isAlive, readRunFacts } from "../../platform/data-lock.ts";
@@ -60,7 +61,8 @@ export function addDoctor(program: Command, run: Runner): void {
     );
 }
 
-async function examine({ caller, options }: CommandContext): Promise<readonly Finding[]> {
+async function examine(context: CommandContext): Promise<readonly Finding[]> {
+  const { caller, options } = context;
   const config = readConfig(options as GivenSettings, caller.environment, caller.folder);
   const { dataDirectory, edgePort, controlPort } = config;
   const run = readRunFacts(dataDirectory);
@@ -79,6 +81,7 @@ async function examine({ caller, options }: CommandContext): Promise<readonly Fi
     freeSpace(dataDirectory),
     ...(await findDatabase(config, isRunning)),
     ...(await examineConnectors(config)),
+    ...(isRunning && config.kubernetes.length > 0 ? await findEdgeProblems(context) : []),
     ...(await findBackups(dataDirectory)),
     isRunning
       ? { subject: "Slipway", isFine: true, text: `running as process ${run.pid} at ${run.control}` }
@@ -101,6 +104,17 @@ async function findDatabase(config: Config, isRunning: boolean): Promise<readonl
     ];
   const { examineRows } = await import("../../platform/rows/examine-rows.ts");
   return [{ subject, ...(await examineRows(config, isRunning)) }];
+}
+
+/** Only the running server knows whether the edge replicas have its routes. */
+async function findEdgeProblems({ client }: CommandContext): Promise<readonly Finding[]> {
+  try {
+    return (await client.machine()).regions.flatMap(({ name, edge }) =>
+      edge?.problem === undefined ? [] : { subject: `routes ${name}`, isFine: false, text: edge.problem },
+    );
+  } catch (error) {
+    return [{ subject: "routes", isFine: true, text: `not checked: ${reasonOf(error)}` }];
+  }
 }
 
 /** Reports the state that Slipway last saved, which is also available while Slipway is stopped. */

@@ -79,7 +79,7 @@ async function showAll(context: CommandContext): Promise<void> {
   // code or hint.
   const projects = await client.projects();
   const status = await client.status();
-  const { backups } = await client.machine();
+  const { backups, regions } = await client.machine();
   // Piped output is JSON, for backward compatibility.
   if (options.json === true || !caller.terminal.screen.isTerminal) {
     context.print(JSON.stringify({ ...status, backups }, null, 2));
@@ -105,9 +105,10 @@ async function showAll(context: CommandContext): Promise<void> {
   const domains = status.apps.flatMap((each) => each.domains ?? []);
   const problems = certificateProblems(domains, now);
   if (problems.length > 0) context.print(`\nCertificates\n${problems.join("\n")}`);
-  const notes = new Set(
-    projects.flatMap(({ environments }) => environments.flatMap((each) => each.notes ?? [])),
-  );
+  const notes = new Set([
+    ...regions.flatMap(({ name, edge }) => (edge?.problem === undefined ? [] : `${name}: ${edge.problem}.`)),
+    ...projects.flatMap(({ environments }) => environments.flatMap((each) => each.notes ?? [])),
+  ]);
   if (notes.size > 0)
     context.print(`\nRegions\n${[...notes].map((note) => `  ${shownLine(note)}`).join("\n")}`);
   const open = await client.deployments({ status: UNDER_WAY });
@@ -121,7 +122,7 @@ async function showAll(context: CommandContext): Promise<void> {
 
 function stateOf(
   { deletion }: ProjectView,
-  { live, isStopped, awaited, instances, held }: ProjectView["environments"][number],
+  { live, isStopped, awaited, instances, held, notes }: ProjectView["environments"][number],
   now: number,
 ): string {
   if (deletion !== undefined) return `deletion due ${formatWhen(deletion.dueAt, now)}`;
@@ -129,7 +130,8 @@ function stateOf(
   if (isStopped) return "stopped";
   if (awaited !== undefined) return "requests waiting";
   if (instances.trouble !== undefined) return troubleWords(instances.trouble);
-  if (instances.all > 0 && instances.healthy === 0) return "not responding";
+  // An idle preview has no instances and no notes.
+  if (instances.healthy === 0 && (instances.all > 0 || notes !== undefined)) return "not responding";
   return held === undefined ? "live" : "live, rolled back";
 }
 

@@ -251,7 +251,8 @@ export class KubernetesRegion implements Region {
       if (program.role === "release" || program.role === "run") continue;
       const replicas = this.#capacity.replicasOf(program);
       const ofPods = notesOfPods(this.#site, program, this.#instances.of(program), replicas);
-      for (const note of [...ofPods, ...(this.edge?.notesOf(program) ?? [])]) add(deployment, note);
+      const ofEdge = this.edge?.notesOf(program).filter((note) => note !== wait?.reason) ?? [];
+      for (const note of [...ofPods, ...ofEdge]) add(deployment, note);
     }
     for (const deployment of this.#reconciler.placed)
       if (away !== undefined && !notes.has(deployment))

@@ -81,7 +81,7 @@ export class EnvironmentServices {
         await this.#ensure(name, port);
       } catch (error) {
         const reason = hasStatus(error, 409)
-          ? "Slipway does not own the existing Service with that name. Delete that Service to let Slipway create its own"
+          ? "Slipway does not own the existing Service with that name. Use another project name, or delete that Service if nothing depends on it"
           : reasonOf(error);
         failures.set(host, `the Service ${name} cannot be updated: ${reason}`);
       }
