@@ -58,7 +58,7 @@ export class IgnoreRules {
         folder === "." ? name : name.slice(folder.length + 1),
       );
       if (verdict !== undefined) return verdict;
-      if (folder === ".") break;
+      if (posix.dirname(folder) === folder) break;
     }
     for (const { folder, path: between } of this.#above) {
       const verdict = this.#judge(folder, `${between}/${name}`);

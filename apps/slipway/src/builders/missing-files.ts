@@ -19,7 +19,12 @@ export function explainMissingFiles(root: string, folder: string, command: strin
   const rules = new IgnoreRules(root, []);
   const missing = NEEDED_FILES.flatMap((pattern) => [...command.matchAll(pattern)])
     .map(([, path = ""]) => path)
-    .find((path) => !existsSync(join(root, folder, path)) && isIgnored(rules, posix.join(folder, path)));
+    .find(
+      (path) =>
+        !posix.isAbsolute(path) &&
+        !existsSync(join(root, folder, path)) &&
+        isIgnored(rules, posix.join(folder, path)),
+    );
   if (missing === undefined) return;
   const variables = command.includes(`--env-file=${missing}`)
     ? "set its variables with env set and remove --env-file, or "

@@ -248,6 +248,7 @@ describe("the build plan", () => {
     const check = (command: string): void => explainMissingFiles(root, "", command);
     check("node server.js --mode=prod");
     check("node missing.js");
+    check("node --env-file=/etc/shop/.env /opt/dist/main.js");
     check("node --env-file-if-exists=.env server.js");
     check("dotenv -e .env -- node server.js");
     assert.throws(
