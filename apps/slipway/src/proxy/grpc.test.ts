@@ -4,9 +4,11 @@ import { request } from "node:http";
 import { connect, constants, createServer } from "node:http2";
 import { connect as connectSocket } from "node:net";
 import { afterEach, beforeEach, describe, it } from "node:test";
+import { setTimeout } from "node:timers/promises";
 
 import { makeCertificate, until } from "@holdfast/testkit";
 
+import { addCounts, emptyCounts } from "../model/traffic-counts.ts";
 import { fetchPage } from "../testing/slipway-process.ts";
 import { Messages, timeoutText } from "./grpc.ts";
 import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
@@ -287,6 +289,30 @@ describe("an HTTP/2 application", () => {
       }
     }
   });
+
+  for (const [when, hasMessage, headers, abandoned] of [
+    ["before the first message", false, {}, 1],
+    ["at its deadline", true, { "grpc-timeout": "2S" }, 1],
+    ["after a message", true, {}, 0],
+  ])
+    it(`a call that its client cancels ${when} is ${abandoned ? "abandoned" : "successful"}`, async () => {
+      const next = await serveByHand("shop-2");
+      const canary = { deployment: "shop-2", step: "one", percent: { fra: 100 } };
+      harness.edge.route(HOST, { deployment: "shop-1", environment: "env_shop", version: 2, canary });
+      const cancel = new AbortController();
+      const { got } = call(headers, client, { signal: cancel.signal });
+      const { stream, headers: forwarded } = await next();
+      const closed = new Promise((resolve) => stream.resume().once("close", resolve));
+      stream.respond(GRPC);
+      if (hasMessage) stream.write(message("one"));
+      await until(() => (hasMessage ? got.body.length > 0 : ":status" in got.fields));
+      if ("grpc-timeout" in forwarded) await setTimeout(Number.parseInt(forwarded["grpc-timeout"]));
+      cancel.abort();
+      await closed;
+      const sum = emptyCounts();
+      for (const sample of harness.edge.takeSamples()) addCounts(sum, sample);
+      assert.deepEqual([sum.requests, sum.clientErrors, sum.abandoned ?? 0], [1, abandoned, abandoned]);
+    });
 
   it("a stream that a traffic switch closes is not counted as an error", async () => {
     await serve("shop-1", echo);

@@ -16,6 +16,7 @@ import {
 } from "./proxy-request.ts";
 import { BYTES, relay, type CloseStream, type Units } from "./relay.ts";
 import type { Target } from "./snapshot.ts";
+import { CLIENT_CLOSED } from "./traffic.ts";
 
 const { NGHTTP2_FLAG_END_STREAM, NGHTTP2_NO_ERROR, NGHTTP2_REFUSED_STREAM } = constants;
 /**
@@ -23,6 +24,8 @@ const { NGHTTP2_FLAG_END_STREAM, NGHTTP2_NO_ERROR, NGHTTP2_REFUSED_STREAM } = co
  * call would have ended with that message.
  */
 const STREAM_MS = 1_000;
+/** A client that cancels at its deadline can be this many milliseconds earlier than the deadline here. */
+const DEADLINE_SLACK_MS = 100;
 const OVER: Outcome = { kind: "over" };
 const TOO_LATE = "Slipway: The deadline was exceeded.";
 const UNSENT: Outcome = {
@@ -120,7 +123,8 @@ class Http2Exchange {
     this.#cancel.signal.addEventListener("abort", onReset);
     passage.cut = () => this.#breakOff("its version was stopped");
     passage.abandon = (reason) => void (this.#state === "asking" && this.#fail(reason, true));
-    response.once("close", this.#onVisitorGone);
+    // Run before the listener that counts a request without a status.
+    response.prependOnceListener("close", this.#onVisitorGone);
     // Do not apply the idle timeout to gRPC calls. A stream may be idle for days before its first message, and the client
     // sets its own deadline.
     if (!grpc.isGrpcCall(request)) outgoing.setTimeout(SILENCE_MS_MAX, () => this.#breakOff("silence"));
@@ -144,6 +148,11 @@ class Http2Exchange {
   }
 
   readonly #onVisitorGone = (): void => {
+    // Cancellation is a normal end for a gRPC stream. Before the first message or at the deadline, the client has given up.
+    const hasGivenUp =
+      !this.#outgoing.readableDidRead || performance.now() + DEADLINE_SLACK_MS >= this.#deadline;
+    if (this.#state === "answering" && this.#isGrpcAnswer && hasGivenUp)
+      this.#exchange.onStatus(CLIENT_CLOSED);
     this.#leaveInstance();
     this.#result.resolve(OVER);
   };

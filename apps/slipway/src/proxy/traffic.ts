@@ -12,7 +12,7 @@ const WAITING_MAX = 50_000;
 const TAKEN_MAX = 1_000;
 /** The status with which a fallback to the live version is counted against the canary. */
 const UNAVAILABLE = 503;
-/** The status with which a request is counted if the client disconnects before the response starts. */
+/** The status with which a request is counted if the client disconnects while it waits for the response. */
 export const CLIENT_CLOSED = 499;
 const SERVER_ERROR = 500;
 
@@ -53,8 +53,7 @@ export class Traffic {
 
   /** Counts a request with an HTTP status. Only the first call for a request has an effect. Allocates once per sample. */
   count(request: Measured, status: number): void {
-    const isAbandoned =
-      status === CLIENT_CLOSED && request.headersAt === 0 && request.inFlightAt !== undefined;
+    const isAbandoned = status === CLIENT_CLOSED && request.inFlightAt !== undefined;
     request.status ||= status;
     request.countedFor ??= request.environment;
     this.#moveInFlight(request, undefined);
