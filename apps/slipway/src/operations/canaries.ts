@@ -101,13 +101,13 @@ export class Canaries {
   async #untilLive(deployment: string, signal: AbortSignal): Promise<void> {
     const { database, desired } = this.#core;
     await until(this.#core, signal, async () => {
-      const { status, liveId, liveAt } = await this.#find(database.read, deployment);
+      const { status, liveId, liveAt, failureMessage } = await this.#find(database.read, deployment);
       if (liveId === deployment || (status === "verifying" && liveAt === null))
         return { isMet: liveId === deployment };
       const why =
         status === "building" || status === "deploying"
           ? "It has yielded to a later request, and goes live if that request fails."
-          : `Its status is ${status}.`;
+          : (failureMessage ?? `Its status is ${status}.`);
       throw new RefusedError(
         "conflict",
         `The rollout of ${deployment} has ended, but the deployment is not live. ${why}`,
@@ -121,7 +121,7 @@ export class Canaries {
       .selectFrom("deployment")
       .innerJoin("environment", "environment.id", "deployment.environmentId")
       .select(["deployment.id", "deployment.status", "deployment.canary", "deployment.liveAt"])
-      .select(["deployment.environmentId", "environment.liveId"])
+      .select(["deployment.environmentId", "deployment.failureMessage", "environment.liveId"])
       .where("deployment.id", "=", deployment)
       .executeTakeFirst();
     if (row === undefined) throw new RefusedError("not_found", `There is no deployment ${deployment}.`);

@@ -113,6 +113,14 @@ describe("a route with a canary", () => {
     assert(onCanary(responses) > 30 && onCanary(responses) < 70);
   });
 
+  it("sends an internal request only to the region that it names", async () => {
+    await serve("fra", CANARY, (_, response) => response.writeHead(503).end());
+    await serve("iad", CANARY);
+    const statusIn = async (region) =>
+      (await harness.edge.visit(HOST, new AbortController().signal, CANARY, "/", region)).status;
+    assert.deepEqual([await statusIn("fra"), await statusIn("iad")], [503, 200]);
+  });
+
   it("sends both of its cookies and the application's cookie to an HTTP/2 client", async () => {
     for (const index of [0, 1])
       await serve("fra", LIVE, (_, response) => response.setHeader("Set-Cookie", "cart=1").end(), index);

@@ -67,15 +67,22 @@ export class EdgeServer implements Edge {
     this.#changed();
   }
 
-  async visit(host: string, signal: AbortSignal, deployment?: string, path = "/"): Promise<EdgeAnswer> {
-    const page = this.#visitPage(host, signal, deployment, path);
+  async visit(
+    host: string,
+    signal: AbortSignal,
+    deployment?: string,
+    path = "/",
+    region?: string,
+  ): Promise<EdgeAnswer> {
+    const choice = [this.#pass, deployment, region].filter((part) => part !== undefined).join(" ");
+    const page = this.#visitPage(host, signal, { deployment, choice }, path);
     const { targets = [] } =
       targetsOf(this.#regions).get(deployment ?? this.#routes.get(host)?.deployment ?? "") ?? {};
     if (targets[0]?.address.protocol !== "h2c") return page;
     const shown = await page.catch(() => undefined);
     if (shown !== undefined && !NO_PAGES.has(shown.status)) return shown;
     const address = await this.#listening.promise;
-    const headers = { ":authority": `${host}:${address.port}`, [VISIT_HEADER]: this.#choiceOf(deployment) };
+    const headers = { ":authority": `${host}:${address.port}`, [VISIT_HEADER]: choice };
     const health = await checkGrpcHealth({ address, headers, signal });
     const answered = health?.headers["x-slipway-deployment"];
     return health !== undefined && typeof answered === "string"
@@ -83,14 +90,10 @@ export class EdgeServer implements Edge {
       : page;
   }
 
-  #choiceOf(deployment: string | undefined): string {
-    return deployment === undefined ? this.#pass : `${this.#pass} ${deployment}`;
-  }
-
   async #visitPage(
     host: string,
     signal: AbortSignal,
-    deployment: string | undefined,
+    { deployment, choice }: { readonly deployment: string | undefined; readonly choice: string },
     path: string,
   ): Promise<EdgeAnswer> {
     const address = await this.#listening.promise;
@@ -99,7 +102,7 @@ export class EdgeServer implements Edge {
       const headers = {
         host: `${host}:${address.port}`,
         accept: "text/html, application/json",
-        [VISIT_HEADER]: this.#choiceOf(deployment),
+        [VISIT_HEADER]: choice,
       };
       const visit = httpRequest({
         ...address,

@@ -45,19 +45,22 @@ export class RegionalEdgeServer extends EdgeServer {
     signal: AbortSignal,
     deployment?: string,
     path?: string,
+    only?: string,
   ): Promise<EdgeAnswer> {
+    const regions = this.#regions.filter(({ name }) => only === undefined || name === only);
     for (; ; await sleep(RETRY_MS, undefined, { signal })) {
       const target = deployment ?? this.#deployments.get(host);
       const instancesIn = (region: EdgeRegion) =>
         region.list().filter((each) => each.deployment === target && each.worker === undefined);
-      const placed = this.#regions.filter((region) => instancesIn(region).length > 0);
+      const placed = regions.filter((region) => instancesIn(region).length > 0);
       const healthy = placed.filter((region) =>
         instancesIn(region).some(({ status }) => status === "healthy"),
       );
       const replicas = healthy.find(({ edge }) => edge?.isResponsive === true)?.edge;
       if (replicas !== undefined) return replicas.visit(host, signal, deployment, path);
       const isOwn = ({ edge }: EdgeRegion): boolean => edge?.isExclusive !== true;
-      if (healthy.some(isOwn) || placed.every(isOwn)) return super.visit(host, signal, deployment, path);
+      if (healthy.some(isOwn) || placed.every(isOwn))
+        return super.visit(host, signal, deployment, path, only);
     }
   }
 

@@ -40,7 +40,7 @@ export interface Call extends Measured {
   readonly origin: Origin;
   readonly host: string;
   readonly isGone: () => boolean;
-  /** The value of the visit header. Slipway's own requests set it to the `pass` token followed by the target deployment. */
+  /** The value of the visit header. Slipway's own requests set it to the `pass` token followed by the deployment and region. */
   readonly visit: string;
   /** Undefined unless the request's route has a canary. */
   split: CanarySplit | undefined;
@@ -214,7 +214,7 @@ export class Routing {
   #placeOf(call: Call, visitor: Visitor, silent: ReadonlySet<string>, arrived: number): Place {
     const { host, visit } = call;
     const isOurs = this.#isOurs(call);
-    const wanted = isOurs ? visit.split(" ")[1] : undefined;
+    const [, wanted, region] = isOurs ? visit.split(" ") : [];
     const route = wanted === undefined ? this.#hosts?.get(host) : { deployment: wanted };
     const { deployment = "", state = "open", reason, balance, canary }: Partial<EdgeRoute> = route ?? {};
     call.canary = undefined;
@@ -245,7 +245,8 @@ export class Routing {
     if (isBroken === true) return { kind: "page", page: pages.broken(host) };
     const page = pages.noInstance(host, deployment, states);
     const isAsleep = states === undefined && wanted === undefined;
-    return { kind: "deployment", deployment, targets, isAsleep, isPerRequest, page };
+    const allowed = region === undefined ? targets : targets.filter((target) => target.region === region);
+    return { kind: "deployment", deployment, targets: allowed, isAsleep, isPerRequest, page };
   }
 
   /** Returns a deployment's healthy instances, or none if a drain holds its requests. */

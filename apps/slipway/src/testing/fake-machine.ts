@@ -292,9 +292,12 @@ export class FakeEdge implements Edge {
     _: AbortSignal,
     deployment = this.routes.get(host)?.deployment,
     path = "/",
+    region?: string,
   ): Promise<EdgeAnswer> {
     if (deployment === undefined) return Promise.reject(new Error(`${host} leads nowhere`));
-    const isBroken = this.brokenDeployments.has(deployment) && path !== this.workingPath;
+    const isBroken =
+      [deployment, `${deployment} ${region}`].some((key) => this.brokenDeployments.has(key)) &&
+      path !== this.workingPath;
     return Promise.resolve({ status: isBroken ? 500 : 200, deployment });
   }
 

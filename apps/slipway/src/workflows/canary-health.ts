@@ -5,7 +5,7 @@ import { TerminalError } from "@holdfast/sdk";
 import type { Reader } from "../database/database.ts";
 import type { InstanceProblem } from "../model/canary.ts";
 import type { Instance } from "../model/interfaces/region.ts";
-import { parsePlan } from "../model/plan.ts";
+import { parsePlan, type Plan } from "../model/plan.ts";
 import type { Machine } from "./machine.ts";
 import { until, whileFirst, type Claim } from "./precedence.ts";
 
@@ -20,7 +20,7 @@ const STATUS_SERVER_ERROR = 500;
 
 /** Returns the reason why a canary must not advance or go live. Returns undefined if it is healthy or already live. */
 export async function instanceProblem(
-  { regions, clock }: Pick<Machine, "regions" | "clock">,
+  machine: Pick<Machine, "regions" | "clock">,
   reader: Reader,
   deployment: string,
 ): Promise<InstanceProblem | undefined> {
@@ -31,13 +31,25 @@ export async function instanceProblem(
     .executeTakeFirst();
   const plan = parsePlan(row?.plan ?? null);
   if (plan === undefined || row?.liveAt !== null) return undefined;
-  const problems = plan.regions.flatMap((name) => {
-    const all = regions.find((region) => region.name === name)?.list() ?? [];
-    const own = all.filter((each) => each.deployment === deployment && each.worker === undefined);
-    return problemIn(name, own, clock.now()) ?? [];
-  });
-  const tolerated = plan.settings.ready === "all but one" && plan.regions.length > 1 ? 1 : 0;
-  return problems.toSorted((one, other) => Number(other.isFatal) - Number(one.isFatal))[tolerated];
+  const problems = plan.regions.flatMap(
+    (name) => problemIn(name, instancesIn(machine, name, deployment), machine.clock.now()) ?? [],
+  );
+  return problems.toSorted((one, other) => Number(other.isFatal) - Number(one.isFatal))[
+    toleratedRegions(plan)
+  ];
+}
+
+function instancesIn(
+  { regions }: Pick<Machine, "regions">,
+  name: string,
+  deployment: string,
+): readonly Instance[] {
+  const all = regions.find((region) => region.name === name)?.list() ?? [];
+  return all.filter((each) => each.deployment === deployment && each.worker === undefined);
+}
+
+function toleratedRegions({ settings, regions }: Plan): number {
+  return settings.ready === "all but one" && regions.length > 1 ? 1 : 0;
 }
 
 /**
@@ -56,32 +68,43 @@ export async function isReadyForSwitch(
   return becomesHealthy(machine, claim, cancelled);
 }
 
-/** Sends a request to the canary, because periodic health checks are too slow and ignore the status. Retries for `STABLE_MS`. */
+/**
+ * Sends a request to the canary in each region, because periodic health checks are too slow and ignore the status. Retries for
+ * `STABLE_MS`.
+ */
 async function requireResponse(machine: Machine, claim: Claim, cancelled: AbortSignal): Promise<void> {
   const { database, clock, edge, baseDomain } = machine;
   const { deployment } = claim.request;
-  const { plan, liveAt, label } = await database.read
+  const row = await database.read
     .selectFrom("deployment")
     .innerJoin("environment", "environment.id", "deployment.environmentId")
     .select(["deployment.plan", "deployment.liveAt", "environment.label"])
     .where("deployment.id", "=", deployment)
     .executeTakeFirstOrThrow();
-  if (liveAt !== null) return;
-  const health = parsePlan(plan)?.settings.health;
+  const plan = parsePlan(row.plan);
+  if (plan === undefined || row.liveAt !== null) return;
+  const { health } = plan.settings;
   const [path, tooHigh] = health === undefined ? ["/", STATUS_SERVER_ERROR] : [health, STATUS_CLIENT_ERROR];
+  const failureIn = async (region: string, signal: AbortSignal): Promise<string | undefined> => {
+    const limit = AbortSignal.any([signal, AbortSignal.timeout(RESPONSE_MS)]);
+    const response = instancesIn(machine, region, deployment).some(({ status }) => status === "healthy")
+      ? await edge.visit(`${row.label}.${baseDomain}`, limit, deployment, path, region).catch(() => undefined)
+      : undefined;
+    if (response !== undefined && response.status < tooHigh) return undefined;
+    return `The canary ${response === undefined ? "did not respond to" : `returned ${response.status} for`} GET ${path} in ${region}`;
+  };
   const deadline = clock.now() + STABLE_MS;
   await whileFirst(machine, claim, cancelled, (signal) =>
     until(machine, signal, async () => {
-      const limit = AbortSignal.any([signal, AbortSignal.timeout(RESPONSE_MS)]);
-      const response = await edge
-        .visit(`${label}.${baseDomain}`, limit, deployment, path)
-        .catch(() => undefined);
+      const results = await Promise.all(plan.regions.map((region) => failureIn(region, signal)));
       signal.throwIfAborted();
-      const isMet = response !== undefined && response.status < tooHigh;
-      if (isMet || clock.now() < deadline) return { isMet, recheckAt: clock.now() + RECHECK_MS };
-      const result = response === undefined ? "did not respond to" : `returned ${response.status} for`;
-      const message = `The canary ${result} GET ${path}, so Slipway did not switch traffic to it.`;
-      throw new TerminalError(message, { code: "smoke_failed", status: 422 });
+      const failure = results.filter((result) => result !== undefined)[toleratedRegions(plan)];
+      if (failure === undefined || clock.now() < deadline)
+        return { isMet: failure === undefined, recheckAt: clock.now() + RECHECK_MS };
+      throw new TerminalError(`${failure}, so Slipway did not switch traffic to it.`, {
+        code: "smoke_failed",
+        status: 422,
+      });
     }),
   );
 }

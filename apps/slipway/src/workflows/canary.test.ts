@@ -300,6 +300,22 @@ describe("a canary with unhealthy instances", () => {
       assert.match(failure.message, /returned 500 for GET \//);
     });
 
+  for (const region of ["fra", "iad"])
+    for (const [ready, status] of [
+      ["all", "failed"],
+      ["all but one", "ready"],
+    ])
+      it(`is ${status} after a promotion if it fails requests only in ${region}, with "ready": "${ready}"`, async () => {
+        await using test = await open({ regions: ["fra", "iad"], ready });
+        const { world, own, next } = test;
+        world.machine.edge.brokenDeployments.add(`${next} ${region}`);
+        const promotion = own.canaries.act("promote", next, ADA).catch((error) => error);
+        await world.advance("20s");
+        assert.equal(await world.statusOf(next), status);
+        if (status === "failed")
+          assert.match((await promotion).message, new RegExp(`returned 500 for GET / in ${region}`));
+      });
+
   it("goes live if its last request succeeds on a retry", async () => {
     await using test = await open();
     const { world, own, next, live } = test;

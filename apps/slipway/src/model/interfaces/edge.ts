@@ -65,10 +65,16 @@ export interface Edge {
 
   /**
    * Sends a request for `path` (default: "/") to the host name, as a client would. If `deployment` is given, sends the
-   * request to that deployment regardless of the route. Throws if no instance responded. For a gRPC server that serves no
-   * pages, performs a health check instead and returns status 200 or 503.
+   * request to that deployment regardless of the route, and only to its instances in `region` if that is given. Throws if no
+   * instance responded. For a gRPC server that serves no pages, performs a health check instead and returns status 200 or 503.
    */
-  visit(host: string, signal: AbortSignal, deployment?: string, path?: string): Promise<EdgeAnswer>;
+  visit(
+    host: string,
+    signal: AbortSignal,
+    deployment?: string,
+    path?: string,
+    region?: string,
+  ): Promise<EdgeAnswer>;
 
   /**
    * Resolves when the deployment has no requests in flight. WebSockets and event streams do not count, because the edge
