@@ -68,6 +68,23 @@ test("client disconnects are compared separately from errors", () => {
   assert.equal(verdictOf(LIVE, abandoning(60, [940, 200, 20])), "unhealthy");
 });
 
+test("cancelled streams are healthy unless the canary has more of them", () => {
+  const cancelling = (requests, cancelled) => ({ ...counts([requests, 200, 20]), cancelled });
+  assert.deepEqual(
+    [
+      [0, 100],
+      [3_000, 320],
+      [10_000, 1_000],
+    ].map(([live, canary]) => verdictOf(cancelling(10_000, live), cancelling(1_000, canary))),
+    ["unhealthy", "healthy", "healthy"],
+  );
+});
+
+test("the reason mentions the requests that hang", () => {
+  const { reason } = compareVersions(LIVE, { ...emptyCounts(), inFlight: 55 });
+  assert.match(reason, /0 of the 100 required requests\. It has not responded to 55 more\.$/);
+});
+
 test("errors count during the warm-up, and a stall early in a step is not a slow release", () => {
   assert.equal(verdictOf(LIVE, withoutWarmUp(counts([50, 500, 1]), 0), {}, 0), "unhealthy");
   const stalled = counts([900, 200, 20], [100, 200, 900]);

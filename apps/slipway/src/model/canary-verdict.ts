@@ -46,7 +46,7 @@ interface Check {
   readonly finding: string;
 }
 
-type ErrorKind = "serverErrors" | "clientErrors" | "abandoned";
+type ErrorKind = "serverErrors" | "clientErrors" | "abandoned" | "cancelled";
 
 interface Share {
   readonly count: number;
@@ -61,8 +61,8 @@ const PROOF_OF_HARM = 10;
 /** The log-likelihood ratio that rules out an increase of twice a limit. It corresponds to a confidence of 99%. */
 const PROOF_OF_HEALTH = 3;
 const CLIENT_ERROR_LIMIT = 0.1;
-/** The tolerance for abandoned requests grows by this part of the live version's share, which varies with the clients. */
-const ABANDONED_GROWTH = 0.25;
+/** The tolerance for requests that clients end grows by this part of the live version's share. */
+const CLIENT_GROWTH = 0.25;
 /** The tolerated increase in the share of slow requests, at each percentile of the live version. */
 const SLOW_LIMITS = [
   { percent: 50, limit: 0.1 },
@@ -116,10 +116,12 @@ export function compareVersions(
   if (failed !== undefined) return result("unhealthy", failed.finding);
   const needed = Math.max(minRequests, 1);
   if (fewest < needed) {
-    const version = canary.requests === fewest ? "canary" : "live version";
+    const [version, counts] = canary.requests === fewest ? ["canary", canary] : ["live version", live];
+    const { count } = inFlightShare(counts);
+    const pending = count > fewest ? ` It has not responded to ${count} more.` : "";
     return result(
       "not-enough-data",
-      `The ${version} has received ${fewest} of the ${needed} required requests.`,
+      `The ${version} has received ${fewest} of the ${needed} required requests.${pending}`,
     );
   }
   const open = checks.find((check) => !hasPassed(check));
@@ -153,6 +155,11 @@ function checksOf(
   // A request that fails is often fast. If the canary fixes such requests, they can become slow or turn into client errors.
   const fixed = (kind: ErrorKind): number =>
     Math.max(0, -increaseOf(errorShare(live, kind), errorShare(canary, kind)));
+  const byClients = (kind: "abandoned" | "cancelled", name: string): Check => ({
+    ...errors(kind, name),
+    limit: errorIncrease / 100 + (CLIENT_GROWTH * (live[kind] ?? 0)) / live.requests + fixed("serverErrors"),
+    toleratesBursts: true,
+  });
   const fixedErrors = fixed("serverErrors") + fixed("clientErrors");
   return [
     { ...errors("serverErrors", "server errors"), limit: errorIncrease / 100, toleratesBursts: false },
@@ -161,14 +168,8 @@ function checksOf(
       limit: CLIENT_ERROR_LIMIT + fixed("serverErrors"),
       toleratesBursts: true,
     },
-    {
-      ...errors("abandoned", "client disconnects"),
-      limit:
-        errorIncrease / 100 +
-        (ABANDONED_GROWTH * (live.abandoned ?? 0)) / live.requests +
-        fixed("serverErrors"),
-      toleratesBursts: true,
-    },
+    byClients("abandoned", "client disconnects"),
+    byClients("cancelled", "cancellations after a message"),
     ...latencyChecks(timed(live), timed(canary), latencyFactor, fixedErrors),
   ];
 }
@@ -236,8 +237,8 @@ function divergence({ count, of }: Share, expected: number): number {
 
 /** The kinds do not overlap, so that fewer errors of one kind cannot hide more errors of another. */
 function errorShare(counts: TrafficCounts, kind: ErrorKind): Share {
-  const { requests, serverErrors, clientErrors, abandoned = 0 } = counts;
-  const count = { serverErrors, clientErrors: clientErrors - abandoned, abandoned }[kind];
+  const { requests, serverErrors, clientErrors, abandoned = 0, cancelled = 0 } = counts;
+  const count = { serverErrors, clientErrors: clientErrors - abandoned, abandoned, cancelled }[kind];
   // The error of an incomplete response can arrive in a later period than its request.
   return { count: Math.min(count, requests), of: requests };
 }

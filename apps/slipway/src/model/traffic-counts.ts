@@ -9,6 +9,7 @@ const GROWTH = 1.09;
 const BUCKETS = 169;
 const STATUS_CLIENT_ERROR = 400;
 const STATUS_SERVER_ERROR = 500;
+const CANARY_COUNTS = ["inFlight", "abandoned", "cancelled"] as const;
 
 export interface TrafficCounts {
   requests: number;
@@ -23,6 +24,8 @@ export interface TrafficCounts {
   inFlight?: number;
   /** The client errors in which the client disconnected while it waited for an instance. Set only for a route with a canary. */
   abandoned?: number;
+  /** The gRPC calls that their clients cancelled after a message. Set only for a route with a canary. */
+  cancelled?: number;
 }
 
 /** Requests to one environment in the interval that starts at `at`. Several samples of the same interval add up. */
@@ -78,8 +81,7 @@ export function addCounts(sum: TrafficCounts, more: TrafficCounts): void {
   sum.requests += more.requests;
   sum.clientErrors += more.clientErrors;
   sum.serverErrors += more.serverErrors;
-  if (more.inFlight !== undefined) sum.inFlight = (sum.inFlight ?? 0) + more.inFlight;
-  if (more.abandoned !== undefined) sum.abandoned = (sum.abandoned ?? 0) + more.abandoned;
+  for (const name of CANARY_COUNTS) if (more[name] !== undefined) sum[name] = (sum[name] ?? 0) + more[name];
   for (let bucket = 0; bucket < more.latency.length; bucket++)
     sum.latency[bucket] = (sum.latency[bucket] ?? 0) + (more.latency[bucket] ?? 0);
 }

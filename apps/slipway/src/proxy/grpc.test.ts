@@ -290,12 +290,12 @@ describe("an HTTP/2 application", () => {
     }
   });
 
-  for (const [when, hasMessage, headers, abandoned] of [
-    ["before the first message", false, {}, 1],
-    ["at its deadline", true, { "grpc-timeout": "2S" }, 1],
-    ["after a message", true, {}, 0],
+  for (const [when, hasMessage, headers, kinds] of [
+    ["before the first message", false, {}, ["clientErrors", "abandoned"]],
+    ["at its deadline", true, { "grpc-timeout": "2S" }, ["serverErrors"]],
+    ["after a message", true, {}, ["cancelled"]],
   ])
-    it(`a call that its client cancels ${when} is ${abandoned ? "abandoned" : "successful"}`, async () => {
+    it(`a call that its client cancels ${when} counts as ${kinds.join(" and ")}`, async () => {
       const next = await serveByHand("shop-2");
       const canary = { deployment: "shop-2", step: "one", percent: { fra: 100 } };
       harness.edge.route(HOST, { deployment: "shop-1", environment: "env_shop", version: 2, canary });
@@ -311,7 +311,10 @@ describe("an HTTP/2 application", () => {
       await closed;
       const sum = emptyCounts();
       for (const sample of harness.edge.takeSamples()) addCounts(sum, sample);
-      assert.deepEqual([sum.requests, sum.clientErrors, sum.abandoned ?? 0], [1, abandoned, abandoned]);
+      assert.deepEqual(
+        Object.keys(sum).filter((kind) => sum[kind] === 1),
+        ["requests", ...kinds],
+      );
     });
 
   it("a stream that a traffic switch closes is not counted as an error", async () => {

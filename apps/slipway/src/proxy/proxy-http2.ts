@@ -25,7 +25,7 @@ const { NGHTTP2_FLAG_END_STREAM, NGHTTP2_NO_ERROR, NGHTTP2_REFUSED_STREAM } = co
  */
 const STREAM_MS = 1_000;
 /** A client that cancels at its deadline can be this many milliseconds earlier than the deadline here. */
-const DEADLINE_SLACK_MS = 100;
+const DEADLINE_SLACK_MS = 25;
 const OVER: Outcome = { kind: "over" };
 const TOO_LATE = "Slipway: The deadline was exceeded.";
 const UNSENT: Outcome = {
@@ -148,11 +148,11 @@ class Http2Exchange {
   }
 
   readonly #onVisitorGone = (): void => {
-    // Cancellation is a normal end for a gRPC stream. Before the first message or at the deadline, the client has given up.
-    const hasGivenUp =
-      !this.#outgoing.readableDidRead || performance.now() + DEADLINE_SLACK_MS >= this.#deadline;
-    if (this.#state === "answering" && this.#isGrpcAnswer && hasGivenUp)
-      this.#exchange.onStatus(CLIENT_CLOSED);
+    const { onStatus } = this.#exchange;
+    // At the deadline, the client's cancellation races with the instance's status. Both must count as the same error.
+    if (performance.now() + DEADLINE_SLACK_MS >= this.#deadline)
+      onStatus(grpc.countedStatus(grpc.DEADLINE_EXCEEDED));
+    else if (this.#isGrpcAnswer && !this.#outgoing.readableDidRead) onStatus(CLIENT_CLOSED);
     this.#leaveInstance();
     this.#result.resolve(OVER);
   };

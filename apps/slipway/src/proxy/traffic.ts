@@ -62,6 +62,18 @@ export class Traffic {
     request.environment = undefined;
   }
 
+  /**
+   * Counts a gRPC call that its client has cancelled after a message. That is a normal end for a stream, but a canary whose
+   * calls hang has more of them. Has no effect on a request that has been counted.
+   */
+  countCancelled(request: Measured, status: number): void {
+    const { environment, canary } = request;
+    this.count(request, status);
+    if (environment === undefined || canary === undefined) return;
+    const sample = this.#sampleOf(environment, canary, false);
+    sample.cancelled = (sample.cancelled ?? 0) + 1;
+  }
+
   /** Adds a server error to the canary comparison for a counted request whose response the instance has aborted. */
   countIncomplete({ countedFor, canary, status }: Measured): void {
     if (countedFor === undefined || canary === undefined || status >= SERVER_ERROR) return;

@@ -251,8 +251,9 @@ export class VisitorServer implements Front {
     const onStatus = (status: number): void => this.#traffic.count(call, status);
     response.once("close", () => {
       this.#open.delete(response);
-      // Count a request that ended without a status. Cancellation is a normal end for a gRPC stream that has started.
-      onStatus(call.headersAt === 0 ? CLIENT_CLOSED : response.statusCode);
+      // Count a request that ended without a status.
+      if (call.headersAt === 0) onStatus(CLIENT_CLOSED);
+      else this.#traffic.countCancelled(call, response.statusCode);
     });
     const challenge = this.#challengeAnswer(request);
     if (challenge !== undefined) return void response.end(challenge);
