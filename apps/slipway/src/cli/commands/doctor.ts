@@ -15,6 +15,7 @@ import type { Finding } from "../../platform/examine-connectors.ts";
 import { findRows } from "../../platform/rows/whereabouts.ts";
 import { reportBackups } from "../../text/backup-report.ts";
 import type { CommandContext } from "../command-context.ts";
+import { findSlipway } from "../connection.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Runner } from "../runner.ts";
 
@@ -81,7 +82,7 @@ async function examine(context: CommandContext): Promise<readonly Finding[]> {
     freeSpace(dataDirectory),
     ...(await findDatabase(config, isRunning)),
     ...(await examineConnectors(config)),
-    ...(isRunning && config.kubernetes.length > 0 ? await findEdgeProblems(context) : []),
+    ...(isRunning && config.kubernetes.length > 0 ? await findEdgeProblems(context, dataDirectory) : []),
     ...(await findBackups(dataDirectory)),
     isRunning
       ? { subject: "Slipway", isFine: true, text: `running as process ${run.pid} at ${run.control}` }
@@ -107,8 +108,14 @@ async function findDatabase(config: Config, isRunning: boolean): Promise<readonl
 }
 
 /** Only the running server knows whether the edge replicas have its routes. */
-async function findEdgeProblems({ client }: CommandContext): Promise<readonly Finding[]> {
+async function findEdgeProblems(
+  { caller, options }: CommandContext,
+  data: string,
+): Promise<readonly Finding[]> {
   try {
+    // All findings describe the server on this data directory, even if --url or SLIPWAY_URL names another one.
+    const access = options.token === undefined ? {} : { token: options.token };
+    const { client } = findSlipway({ data, ...access }, caller.environment, caller.folder);
     return (await client.machine()).regions.flatMap(({ name, edge }) =>
       edge?.problem === undefined ? [] : { subject: `routes ${name}`, isFine: false, text: edge.problem },
     );

@@ -1,0 +1,27 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { it } from "node:test";
+
+import { runCommandLine } from "../program.ts";
+import { CommandHarness } from "../testing/command-harness.ts";
+
+for (const [when, hasUrl] of [
+  ["while the server waits for its database", false],
+  ["if SLIPWAY_URL names another server", true],
+])
+  it(`doctor reports the routes as not checked ${when}`, async () => {
+    await using harness = await CommandHarness.open();
+    const { folder, api } = harness;
+    const facts = { pid: process.pid, startedAt: "", waitsFor: "The database is unavailable." };
+    writeFileSync(folder.file("run.json"), JSON.stringify(facts));
+    writeFileSync(folder.file("kubeconfig"), "{}");
+    const kubernetes = { eu: { kubeconfig: folder.file("kubeconfig"), namespace: "apps" } };
+    writeFileSync(folder.file("settings.json"), JSON.stringify({ applications: "images", kubernetes }));
+    let output = "";
+    const write = (text) => (output += text);
+    await runCommandLine(["doctor", "--json", "--config=settings.json"], {
+      ...harness.caller({ write, printError: write }),
+      environment: { SLIPWAY_DATA: folder.path, ...(hasUrl && { SLIPWAY_URL: api.url }) },
+    });
+    assert.match(output, /not checked: The database is unavailable/);
+  });
