@@ -294,7 +294,7 @@ describe("an HTTP/2 application", () => {
     ["before the first message", false, {}, ["clientErrors", "abandoned"]],
     ["at its deadline", true, { "grpc-timeout": "2S" }, ["serverErrors"]],
     ["after a message", true, {}, ["cancelled"]],
-  ])
+  ] as const)
     it(`a call that its client cancels ${when} counts as ${kinds.join(" and ")}`, async () => {
       const next = await serveByHand("shop-2");
       const canary = { deployment: "shop-2", step: "one", percent: { fra: 100 } };
