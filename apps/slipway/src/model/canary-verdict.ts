@@ -61,7 +61,7 @@ const PROOF_OF_HARM = 10;
 /** The log-likelihood ratio that rules out an increase of twice a limit. It corresponds to a confidence of 99%. */
 const PROOF_OF_HEALTH = 3;
 const CLIENT_ERROR_LIMIT = 0.1;
-/** The tolerance for requests that clients end grows by this part of the live version's share. */
+/** The fraction of the live version's share that is added to the tolerances for disconnects and cancellations. */
 const CLIENT_GROWTH = 0.25;
 /** The tolerated increase in the share of slow requests, at each percentile of the live version. */
 const SLOW_LIMITS = [

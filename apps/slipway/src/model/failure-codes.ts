@@ -162,7 +162,7 @@ export const FAILURES = {
     isRetryable: false,
   },
   smoke_failed: {
-    meaning: "The application returned a server error for GET /, so Slipway did not switch traffic to it.",
+    meaning: "A test request to the application failed, so Slipway did not switch traffic to it.",
     hint: 'Check the deployment\'s log. If the application has no page at /, set "health" in slipway.json to a path that returns a status below 400.',
     isRetryable: false,
   },

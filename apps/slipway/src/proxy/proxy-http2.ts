@@ -24,7 +24,7 @@ const { NGHTTP2_FLAG_END_STREAM, NGHTTP2_NO_ERROR, NGHTTP2_REFUSED_STREAM } = co
  * call would have ended with that message.
  */
 const STREAM_MS = 1_000;
-/** A client that cancels at its deadline can be this many milliseconds earlier than the deadline here. */
+/** A client's deadline can expire this many milliseconds before the edge proxy's copy of that deadline. */
 const DEADLINE_SLACK_MS = 25;
 const OVER: Outcome = { kind: "over" };
 const TOO_LATE = "Slipway: The deadline was exceeded.";

@@ -55,7 +55,7 @@ function toleratedRegions({ settings, regions }: Plan): number {
 /**
  * Returns true if the canary can go live or is already live.
  *
- * @throws TerminalError "smoke_failed" if its instances run but do not work, or "interrupted" if the request must yield.
+ * @throws TerminalError "smoke_failed" if requests to the canary keep failing, or "interrupted" if the request must yield.
  */
 export async function isReadyForSwitch(
   machine: Machine,
