@@ -259,6 +259,10 @@ describe("a region with edge replicas", { skip }, () => {
     const reports = async () => /✗ routes eu .*restore a backup/.test((await stage.slipway("doctor")).text);
     await label("other");
     await stage.until("doctor reports the conflict.", reports);
+    assert.match(
+      (await stage.slipway("status", "--json")).text,
+      /"regionNotes": \[\s*"eu: .*does not belong/,
+    );
     await label(owner.trim());
     await stage.until("doctor no longer reports the conflict.", async () => !(await reports()));
   });

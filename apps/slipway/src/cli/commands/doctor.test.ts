@@ -25,3 +25,27 @@ for (const [when, hasUrl] of [
     });
     assert.match(output, /not checked: The database is unavailable/);
   });
+
+it("doctor and status report a live deployment whose region is no longer configured", async () => {
+  await using harness = await CommandHarness.open();
+  const { folder, api } = harness;
+  await api.world.deploy();
+  Object.assign(api.world.machine.regions[0], { name: "renamed", list: () => [] });
+  writeFileSync(
+    folder.file("run.json"),
+    JSON.stringify({ pid: process.pid, startedAt: "", control: api.url }),
+  );
+  writeFileSync(folder.file("kubeconfig"), "{}");
+  const kubernetes = JSON.stringify({ eu: { kubeconfig: folder.file("kubeconfig"), namespace: "apps" } });
+  const { output } = await harness.run(
+    "doctor",
+    "--json",
+    `--data=${folder.path}`,
+    "--applications=images",
+    `--kubernetes=${kubernetes}`,
+  );
+  const { isFine, text } = JSON.parse(output).find(({ subject }) => subject === "routes");
+  assert.match(text, /^fra: the region is not configured/);
+  assert.equal(isFine, false);
+  assert.deepEqual(JSON.parse((await harness.run("status")).output).regionNotes, [text]);
+});

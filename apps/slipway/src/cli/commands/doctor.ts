@@ -107,7 +107,7 @@ async function findDatabase(config: Config, isRunning: boolean): Promise<readonl
   return [{ subject, ...(await examineRows(config, isRunning)) }];
 }
 
-/** Only the running server knows whether the edge replicas have its routes. */
+/** Only the running server knows whether the edge replicas have its routes, and whether a region can serve them. */
 async function findEdgeProblems(
   { caller, options }: CommandContext,
   data: string,
@@ -116,9 +116,13 @@ async function findEdgeProblems(
     // All findings describe the server on this data directory, even if --url or SLIPWAY_URL names another one.
     const access = options.token === undefined ? {} : { token: options.token };
     const { client } = findSlipway({ data, ...access }, caller.environment, caller.folder);
-    return (await client.machine()).regions.flatMap(({ name, edge }) =>
+    const lagging = (await client.machine()).regions.flatMap(({ name, edge }) =>
       edge?.problem === undefined ? [] : { subject: `routes ${name}`, isFine: false, text: edge.problem },
     );
+    const unserved = (await client.projects())
+      .flatMap(({ environments }) => environments)
+      .flatMap(({ instances, notes = [] }) => (instances.healthy === 0 ? notes : []));
+    return [...lagging, ...unserved.map((text) => ({ subject: "routes", isFine: false, text }))];
   } catch (error) {
     return [{ subject: "routes", isFine: true, text: `not checked: ${reasonOf(error)}` }];
   }

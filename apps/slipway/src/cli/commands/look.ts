@@ -80,9 +80,14 @@ async function showAll(context: CommandContext): Promise<void> {
   const projects = await client.projects();
   const status = await client.status();
   const { backups, regions } = await client.machine();
+  const notes = new Set([
+    ...regions.flatMap(({ name, edge }) => (edge?.problem === undefined ? [] : `${name}: ${edge.problem}.`)),
+    ...projects.flatMap(({ environments }) => environments.flatMap((each) => each.notes ?? [])),
+  ]);
   // Piped output is JSON, for backward compatibility.
   if (options.json === true || !caller.terminal.screen.isTerminal) {
-    context.print(JSON.stringify({ ...status, backups }, null, 2));
+    const regionNotes = notes.size === 0 ? undefined : [...notes];
+    context.print(JSON.stringify({ ...status, backups, regionNotes }, null, 2));
     return;
   }
   const now = Date.now();
@@ -105,10 +110,6 @@ async function showAll(context: CommandContext): Promise<void> {
   const domains = status.apps.flatMap((each) => each.domains ?? []);
   const problems = certificateProblems(domains, now);
   if (problems.length > 0) context.print(`\nCertificates\n${problems.join("\n")}`);
-  const notes = new Set([
-    ...regions.flatMap(({ name, edge }) => (edge?.problem === undefined ? [] : `${name}: ${edge.problem}.`)),
-    ...projects.flatMap(({ environments }) => environments.flatMap((each) => each.notes ?? [])),
-  ]);
   if (notes.size > 0)
     context.print(`\nRegions\n${[...notes].map((note) => `  ${shownLine(note)}`).join("\n")}`);
   const open = await client.deployments({ status: UNDER_WAY });
