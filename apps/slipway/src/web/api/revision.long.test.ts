@@ -108,7 +108,7 @@ describe("conditional actions", () => {
     const id = await world.begin({ tree: undefined });
     await client.stop(SHOP);
     const { revision, inFlight } = await world.production();
-    assert.deepEqual(inFlight, [{ id, number: 2 }]);
+    assert.deepEqual(inFlight, [{ id, number: 2, isOverruled: true }]);
     await world.deployments.sourceArrived(id, TREE);
     await world.advance("10s");
     const { status, endedAt } = await client.deployment(id);
