@@ -12,6 +12,7 @@ import { differences, type Difference, type Version } from "../model/differences
 import { FAILURES, type FailureCode } from "../model/failure-codes.ts";
 import { canRollBackTo, possibleActions, type DeploymentAction } from "../model/gate.ts";
 import type { Instance, InstanceTrouble, WorkerReadiness } from "../model/interfaces/region.ts";
+import { missingRegionText } from "../model/missing-region-text.ts";
 import { readinessFieldsOf } from "../model/patch/worker-readiness.ts";
 import { parsePlan, type Plan } from "../model/plan.ts";
 import { isInScope, type Scope } from "../model/scope.ts";
@@ -57,6 +58,8 @@ export interface EnvironmentView {
     /** The web process's problem, if any. Otherwise, a worker's problem. */
     readonly trouble?: InstanceTrouble;
   };
+  /** The live deployment's regions that are no longer configured. */
+  readonly missingRegions?: readonly string[];
   /** The notes of the live deployment. See `DeploymentDetail`. */
   readonly notes?: readonly string[];
   /** The newest deployment, regardless of its outcome. */
@@ -270,7 +273,11 @@ export class Views {
       const own = domains.filter(({ environmentId }) => environmentId === row.id).map(({ host }) => host);
       const { heldUpTo: upTo, heldBy, heldAt, heldReason } = row;
       const held = { upTo: upTo ?? 0, actor: heldBy ?? "", at: heldAt ?? 0, ...given("reason", heldReason) };
-      const notes = [...this.#missingRegionNotes(live), ...this.#notesOf(live?.id ?? "")];
+      const missingRegions = row.isStopped === 1 ? [] : this.#missingRegions(live);
+      const notes = [
+        ...missingRegions.map((region) => `${region}: ${missingRegionText(row.liveId ?? "")}.`),
+        ...this.#notesOf(live?.id ?? ""),
+      ];
       const canary = relevant
         .map((each) => canaryView(each, this.#core.clock.now()))
         .findLast((each) => each !== undefined && each.actions.length > 0);
@@ -282,6 +289,7 @@ export class Views {
         isStopped: row.isStopped === 1,
         instances: this.#instancesOf(live?.id),
         ...(notes.length === 0 ? {} : { notes }),
+        ...(missingRegions.length > 0 && { missingRegions }),
         ...given("live", row.liveId),
         ...given("awaited", row.replacingId),
         ...given("liveNumber", live?.number ?? null),
@@ -311,14 +319,9 @@ export class Views {
   }
 
   /** A region that was renamed or removed reports nothing, so its deployments would otherwise look healthy. */
-  #missingRegionNotes(row: DeploymentRow | undefined): readonly string[] {
-    if (row?.status !== "ready") return [];
-    return (parsePlan(row.plan)?.regions ?? [])
-      .filter((region) => !this.#core.regions.some(({ name }) => name === region))
-      .map(
-        (region) =>
-          `${region}: the region is not configured, so Slipway does not serve ${row.id} there. Restore the region's name, or deploy again.`,
-      );
+  #missingRegions(row: DeploymentRow | undefined): readonly string[] {
+    const planned = parsePlan(row?.plan ?? null)?.regions ?? [];
+    return planned.filter((region) => !this.#core.regions.some(({ name }) => name === region));
   }
 
   #placed(deployment: string | undefined): readonly PlacedInstance[] {

@@ -29,23 +29,16 @@ for (const [when, hasUrl] of [
 it("doctor and status report a live deployment whose region is no longer configured", async () => {
   await using harness = await CommandHarness.open();
   const { folder, api } = harness;
+  api.world.machine.builder.settings = { regions: ["fra", "iad"] };
   await api.world.deploy();
   Object.assign(api.world.machine.regions[0], { name: "renamed", list: () => [] });
   writeFileSync(
     folder.file("run.json"),
     JSON.stringify({ pid: process.pid, startedAt: "", control: api.url }),
   );
-  writeFileSync(folder.file("kubeconfig"), "{}");
-  const kubernetes = JSON.stringify({ eu: { kubeconfig: folder.file("kubeconfig"), namespace: "apps" } });
-  const { output } = await harness.run(
-    "doctor",
-    "--json",
-    `--data=${folder.path}`,
-    "--applications=images",
-    `--kubernetes=${kubernetes}`,
-  );
-  const { isFine, text } = JSON.parse(output).find(({ subject }) => subject === "routes");
-  assert.match(text, /^fra: the region is not configured/);
+  const { output } = await harness.run("doctor", "--json", `--data=${folder.path}`, "--applications=images");
+  const { isFine, text } = JSON.parse(output).find(({ subject }) => subject === "region fra");
+  assert.match(text, /^the region is not configured/);
   assert.equal(isFine, false);
-  assert.deepEqual(JSON.parse((await harness.run("status")).output).regionNotes, [text]);
+  assert.deepEqual(JSON.parse((await harness.run("status")).output).regionNotes, [`fra: ${text}.`]);
 });

@@ -8,6 +8,7 @@ import type { Command } from "commander";
 
 import { buildahVersion, describeBuildah } from "../../builders/dockerfile/buildah-version.ts";
 import { reasonOf } from "../../model/error-reason.ts";
+import { missingRegionText } from "../../model/missing-region-text.ts";
 import { listen } from "../../network/listen.ts";
 import { readConfig, type Config, type GivenSettings } from "../../platform/config.ts";
 import { isAlive, readRunFacts } from "../../platform/data-lock.ts";
@@ -82,7 +83,7 @@ async function examine(context: CommandContext): Promise<readonly Finding[]> {
     freeSpace(dataDirectory),
     ...(await findDatabase(config, isRunning)),
     ...(await examineConnectors(config)),
-    ...(isRunning && config.kubernetes.length > 0 ? await findEdgeProblems(context, dataDirectory) : []),
+    ...(isRunning ? await findRegionProblems(context, dataDirectory) : []),
     ...(await findBackups(dataDirectory)),
     isRunning
       ? { subject: "Slipway", isFine: true, text: `running as process ${run.pid} at ${run.control}` }
@@ -107,8 +108,8 @@ async function findDatabase(config: Config, isRunning: boolean): Promise<readonl
   return [{ subject, ...(await examineRows(config, isRunning)) }];
 }
 
-/** Only the running server knows whether the edge replicas have its routes, and whether a region can serve them. */
-async function findEdgeProblems(
+/** Only the running server knows whether the edge replicas have its routes, and which regions it lacks. */
+async function findRegionProblems(
   { caller, options }: CommandContext,
   data: string,
 ): Promise<readonly Finding[]> {
@@ -121,8 +122,14 @@ async function findEdgeProblems(
     );
     const unserved = (await client.projects())
       .flatMap(({ environments }) => environments)
-      .flatMap(({ instances, notes = [] }) => (instances.healthy === 0 ? notes : []));
-    return [...lagging, ...unserved.map((text) => ({ subject: "routes", isFine: false, text }))];
+      .flatMap(({ live = "", missingRegions = [] }) =>
+        missingRegions.map((name) => ({
+          subject: `region ${name}`,
+          isFine: false,
+          text: missingRegionText(live),
+        })),
+      );
+    return [...lagging, ...unserved];
   } catch (error) {
     return [{ subject: "routes", isFine: true, text: `not checked: ${reasonOf(error)}` }];
   }

@@ -95,7 +95,7 @@ export class RoutesPublisher {
     this.#confirmed = undefined;
     if (existing !== undefined && labelOf(existing, "owner") !== this.#owner)
       throw new Error(
-        `the ConfigMap ${name} does not belong to this Slipway server. If this server has lost its data, restore a backup from before the loss (see backup --list). ` +
+        `the ConfigMap ${name} does not belong to this Slipway server. If this server has lost its data, restore a backup from before the loss (see slipway backup --list). ` +
           "To replace the other server's routes, delete the ConfigMap. That takes the other server's applications offline",
       );
     const found = existing && decodeRoutes(existing);
