@@ -17,7 +17,8 @@ describe("the commands for a canary", () => {
     const exit = runCommandLine(["redeploy", "shop"], cli.caller({ write: (text) => (output += text) }));
     await until(() => own.split !== undefined);
     const id = own.split.deployment;
-    await own.serve(3, { requests: 3 });
+    await own.serve(1, { requests: 9 });
+    await world.advance("20s");
     await until(() => output.includes(`slipway canary abort ${id}`));
     assert.match(output, /Not enough data\. The canary has received 9 of the 100 required requests/);
     cli.isTerminal = true;
