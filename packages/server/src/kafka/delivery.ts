@@ -123,10 +123,14 @@ export class Delivery {
     return undefined;
   }
 
-  /** Stores positions. */
-  async moveTo(places: readonly Place[], signal: AbortSignal): Promise<void> {
+  /** Stores positions and `changes` in one record. */
+  async moveTo(
+    places: readonly Place[],
+    signal: AbortSignal,
+    changes: readonly DocumentChange[] = [],
+  ): Promise<void> {
     const positions = places.map((place) => this.#position(place));
-    const rejection = await this.#propose(KEEP, positions, signal);
+    const rejection = await this.#propose(KEEP, [...positions, ...changes], signal);
     if (rejection !== undefined) throw rejection;
   }
 

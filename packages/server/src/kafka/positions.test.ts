@@ -29,7 +29,10 @@ function prepare(topicId, committed, recordsBeforeCrash = -1) {
   const parts = { engine, subscription: { id: "sub_1", topic: "orders" }, onFailure() {} };
   const session = {
     ...parts,
-    client: { committed: async () => committed, offsets: async () => [0n, 0n, 0n] },
+    client: {
+      committed: async () => committed.map((offset) => ({ offset, metadata: null })),
+      offsets: async () => [0n, 0n, 0n],
+    },
     layout: { id: topicId, leaders: [1, 1, 1] },
     delivery: new Delivery(parts, consumption),
     signal: new AbortController().signal,

@@ -1,5 +1,6 @@
 /** Determines the offset at which each partition of a subscription continues, and records the gaps that Kafka has caused. */
 
+import { markOf } from "./commit-marks.ts";
 import type { Delivery, DeliveryParts, Place } from "./delivery.ts";
 import type { Consumption } from "./properties.ts";
 import { progressOf, START, type Start } from "./stored.ts";
@@ -25,11 +26,11 @@ export async function loadPositions(
   const { positions, start } = progressOf(subscription.id);
   if (positions.get(engine.tables, 0) === undefined) {
     const { since, final } = start.get(engine.tables, START) ?? {};
-    const places =
-      final === undefined
-        ? await firstPlaces(session, consumption, since, isCreating)
-        : await inheritedPlaces(session, final);
-    await delivery.moveTo(places, signal);
+    if (final === undefined) {
+      const places = await firstPlaces(session, consumption, since, isCreating);
+      const origin = { topicId: layout.id, offsets: places.map(({ offset }) => String(offset)) };
+      await delivery.moveTo(places, signal, [start.change(START, { since, origin })]);
+    } else await delivery.moveTo(await inheritedPlaces(session, final), signal);
   }
   const stored = layout.leaders.map((_, partition) => positions.get(engine.tables, partition));
   // Everything in a later partition, or in a recreated topic, is newer than the subscription.
@@ -53,12 +54,13 @@ export async function loadPositions(
 
 /** Returns the start of each partition for a subscription without a predecessor. */
 async function firstPlaces(
-  { client, layout, subscription }: Session,
+  session: Session,
   { groupId }: Consumption,
   since: number | undefined,
   isCreating: () => boolean,
 ): Promise<Place[]> {
-  const committed = groupId === undefined ? [] : await client.committed(layout);
+  const { client, layout, subscription } = session;
+  const committed = groupId === undefined ? [] : await groupOffsets(session);
   // If any offset is known, a partition without one was added later.
   const startsAtEnd = since !== undefined && !committed.some((offset) => offset >= 0n);
   const bounds = await client.offsets(startsAtEnd ? "latest" : "earliest");
@@ -69,6 +71,27 @@ async function firstPlaces(
     const known = [committed[partition] ?? -1n, byTime[partition] ?? -1n].find((each) => each >= 0n);
     return { topicId: layout.id, partition, offset: known ?? bounds[partition] ?? 0n };
   });
+}
+
+/**
+ * Returns the offsets at which the group lets a subscription without a stored position start.
+ *
+ * If the subscription finds its own commit, its data was restored from a time before it had a position, so it starts where it
+ * started then. The commit of another subscription can mean a restore or a move from another server. Reading again would
+ * repeat work after a move, so the offset applies, and a failure reports it.
+ */
+async function groupOffsets({ client, layout, subscription, delivery, signal }: Session): Promise<bigint[]> {
+  const offsets: bigint[] = [];
+  for (const [partition, commit] of (await client.committed(layout)).entries()) {
+    const mark = markOf(commit);
+    offsets.push(mark?.subscriptionId === subscription.id ? mark.origin : commit.offset);
+    if (mark === undefined || mark.subscriptionId === subscription.id || commit.offset === 0n) continue;
+    const reason =
+      `The subscription ${mark.subscriptionId} committed this offset to the group, but this server has no position for it. ` +
+      "Earlier records are skipped. If you have restored a backup and need them, delete this subscription, reset the group's offsets, and create the subscription again";
+    await delivery.noteFailure(partition, commit.offset, reason, signal);
+  }
+  return offsets;
 }
 
 /**
@@ -85,7 +108,7 @@ async function inheritedPlaces(
   const committed = isCommitted && topicId === layout.id ? await client.committed(layout) : [];
   const places: Place[] = [];
   for (const [partition, text] of offsets.slice(0, layout.leaders.length).entries()) {
-    const [stored, ofGroup = -1n] = [BigInt(text), committed[partition]];
+    const [stored, ofGroup = -1n] = [BigInt(text), committed[partition]?.offset];
     const isReset = ofGroup >= 0n && ofGroup < stored;
     places.push({ topicId, partition, offset: isReset ? ofGroup : stored });
     if (!isReset && ofGroup <= stored) continue;

@@ -8,12 +8,13 @@ import { isDeepStrictEqual } from "node:util";
 
 import { HoldfastError, type KafkaProperties } from "@holdfast/protocol";
 
+import { marked } from "./commit-marks.ts";
 import { Delivery, type DeliveryParts, type Stall } from "./delivery.ts";
 import { loadPositions, skipGaps, type Session } from "./positions.ts";
 import { consumptionOf, type Consumption } from "./properties.ts";
 import { findSink } from "./record-call.ts";
 import type { TopicOffsets } from "./stored.ts";
-import { describeError, TopicClient, type Fetched } from "./topic-client.ts";
+import { describeError, TopicClient, type Fetched, type TopicLayout } from "./topic-client.ts";
 
 /** The minimum and maximum delay after a failed session. The delay doubles with each failure. */
 const [RETRY_MS_MIN, RETRY_MS_MAX] = [100, 5_000];
@@ -80,15 +81,21 @@ export class Reader {
   async commitFinal(groupId: string, { topicId, offsets }: TopicOffsets): Promise<void> {
     const client = await this.#connect(groupId);
     const commit = async (): Promise<void> => {
+      const layout = await client.layout();
       // Kafka stores offsets by topic name, so they would skip records of the new topic.
-      if ((await client.layout()).id !== topicId) throw new Error("The topic was recreated");
-      await client.commit(offsets.map(BigInt));
+      if (layout.id !== topicId) throw new Error("The topic was recreated");
+      await this.#commit(client, layout, offsets.map(BigInt));
     };
     try {
       if (!(await within(RESPONSE_MS, commit()))) throw new Error("The broker did not respond in time");
     } finally {
       void client.close();
     }
+  }
+
+  #commit(client: TopicClient, layout: TopicLayout, offsets: readonly bigint[]): Promise<void> {
+    const { engine, subscription } = this.#parts;
+    return client.commit(layout, marked(engine.tables, subscription.id, layout.id, offsets));
   }
 
   async #connect(groupId: string): Promise<TopicClient> {
@@ -197,7 +204,7 @@ export class Reader {
         if (!isDeepStrictEqual(offsets, committed)) {
           // The group must never be ahead of the log.
           await this.delivery.flush();
-          await client.commit(offsets);
+          await this.#commit(client, layout, offsets);
         }
         committed = offsets;
         this.commitStall = undefined;

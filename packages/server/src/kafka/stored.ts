@@ -63,12 +63,14 @@ export type StoredSubscription = {
 /** The next offset of each partition of one topic, as decimal strings. */
 export type TopicOffsets = { readonly topicId: string; readonly offsets: readonly string[] };
 
-/** Determines where a subscription starts. It is used only until the subscription has stored its positions. */
+/** Determines where a subscription starts. `since` and `final` apply only until the subscription has stored its positions. */
 export type Start = {
   /** If no offsets are known, reading starts at the topic's end at this time. Undefined means the topic's start. */
   readonly since?: number | undefined;
   /** Where the previous subscription of the group stopped, and whether the group accepted these offsets. */
   readonly final?: (TopicOffsets & { readonly isCommitted: boolean }) | undefined;
+  /** The first positions of a subscription without a predecessor. Its commits include them. */
+  readonly origin?: TopicOffsets | undefined;
 };
 
 type Handover = { readonly start: Start; readonly deletedAt: number };
@@ -84,6 +86,7 @@ const START_SHAPE = object<Start>({
   final: optional(
     object<NonNullable<Start["final"]>>({ topicId: string, offsets: array(string), isCommitted: boolean }),
   ),
+  origin: optional(object<TopicOffsets>({ topicId: string, offsets: array(string) })),
 });
 const POSITION = object<Position>({ topicId: string, next: string });
 const FAILURE = object<StoredFailure>({

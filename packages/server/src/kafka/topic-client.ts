@@ -6,7 +6,7 @@
  */
 
 import { HoldfastError, type KafkaProperties } from "@holdfast/protocol";
-import type { Consumer, RecordsBatch } from "@platformatic/kafka";
+import type { Connection, Consumer, RecordsBatch } from "@platformatic/kafka";
 
 import { credentialsOf } from "./credentials.ts";
 import { connectionOf } from "./properties.ts";
@@ -33,6 +33,9 @@ export type Fetched = readonly FetchedPartition[] | "out-of-range";
 /** `id` changes if the topic is recreated. `leaders` has the node ID of each partition's leader. */
 export type TopicLayout = { readonly id: string; readonly leaders: readonly number[] };
 
+/** A group's offset for one partition. It is -1 if the group has none. */
+export type Commit = { readonly offset: bigint; readonly metadata: string | null };
+
 /** The limits of a response, before decompression. A broker exceeds them if the first batch alone is larger. */
 const [FETCH_BYTES_MAX, PARTITION_BYTES_MAX] = [1024 * 1024, 256 * 1024];
 const FETCH_WAIT_MS = 500;
@@ -42,13 +45,16 @@ const [HAS_APPEND_TIME, IS_CONTROL] = [0x08, 0x20];
 /** The special timestamps of the ListOffsets request. */
 const [EARLIEST, LATEST] = [-2n, -1n];
 
+/** The key type of the FindCoordinator request. */
+const GROUP = 0;
+
 /** Rejects with `config-invalid` if the optional dependency is missing. */
 export async function requireKafkaClient(): Promise<void> {
   await loadKafka();
 }
 
 /** Not exported, because the published type declarations must not refer to the optional dependency. */
-async function loadKafka(): Promise<Pick<typeof import("@platformatic/kafka"), "Consumer">> {
+async function loadKafka(): Promise<typeof import("@platformatic/kafka")> {
   // Keep the import inside `try`. Otherwise bundlers fail on every program that uses `Holdfast.open` without this optional
   // dependency.
   try {
@@ -84,9 +90,6 @@ export class TopicClient {
       ...(await credentialsOf(properties)),
     });
     consumer.topics.track(topic);
-    // Kafka accepts a commit with these values from a client that is not a member of the group.
-    consumer.generationId = -1;
-    consumer.memberId = "";
     return new TopicClient(consumer, topic);
   }
 
@@ -113,17 +116,52 @@ export class TopicClient {
     return (await this.#consumer.listOffsets({ topics: [this.#topic], timestamp })).get(this.#topic) ?? [];
   }
 
-  /** Returns the group's committed offset for each partition, or -1 if there is none. */
-  async committed({ leaders }: TopicLayout): Promise<readonly bigint[]> {
-    const topics = [{ topic: this.#topic, partitions: [...leaders.keys()] }];
-    return (await this.#consumer.listCommittedOffsets({ topics })).get(this.#topic) ?? [];
+  /** Returns the group's offset for each partition. The consumer's own methods for commits do not support metadata. */
+  async committed(layout: TopicLayout): Promise<readonly Commit[]> {
+    const partitionIndexes = [...layout.leaders.keys()];
+    const topics = [{ name: this.#topic, partitionIndexes }];
+    const request = [{ groupId: this.#consumer.groupId, memberEpoch: -1, topics }];
+    const { offsetFetchV8 } = await loadKafka();
+    const { groups } = await offsetFetchV8.api.async(await this.#coordinator(layout), request, false);
+    const found = new Map(groups[0]?.topics[0]?.partitions.map((each) => [each.partitionIndex, each]));
+    return partitionIndexes.map((partition) => {
+      const { committedOffset = -1n, metadata = null } = found.get(partition) ?? {};
+      return { offset: committedOffset, metadata };
+    });
   }
 
-  async commit(offsets: readonly bigint[]): Promise<void> {
-    const topic = this.#topic;
-    await this.#consumer.commit({
-      offsets: offsets.map((offset, partition) => ({ topic, partition, offset, leaderEpoch: -1 })),
-    });
+  async commit(layout: TopicLayout, commits: readonly Commit[]): Promise<void> {
+    const partitions = commits.map(({ offset, metadata }, partitionIndex) => ({
+      partitionIndex,
+      committedOffset: offset,
+      committedLeaderEpoch: -1,
+      committedMetadata: metadata,
+    }));
+    const topics = [{ name: this.#topic, partitions }];
+    const { offsetCommitV8 } = await loadKafka();
+    // Kafka accepts the generation -1 and an empty member ID from a client that is not a member of the group.
+    await offsetCommitV8.api.async(
+      await this.#coordinator(layout),
+      this.#consumer.groupId,
+      -1,
+      "",
+      null,
+      topics,
+    );
+  }
+
+  /** Asks a broker for every request, because the group can move to another coordinator at any time. */
+  async #coordinator({ leaders }: TopicLayout): Promise<Connection> {
+    const { findCoordinatorV4 } = await loadKafka();
+    const broker = await this.#connection(leaders.find((node) => node >= 0));
+    const { coordinators } = await findCoordinatorV4.api.async(broker, GROUP, [this.#consumer.groupId]);
+    return await this.#connection(coordinators[0]?.nodeId);
+  }
+
+  async #connection(node = -1): Promise<Connection> {
+    const connection = (await this.#consumer.connectToBrokers([node])).get(node);
+    if (connection === undefined) throw new Error("The broker of the topic or of the group is not available");
+    return connection;
   }
 
   /** Fetches from the partitions that `node` leads. */

@@ -1,6 +1,6 @@
 /** Tests where a subscription starts, in particular after another one with the same group was deleted. */
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { cpSync, writeFileSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
 
 import { freePort, makeCertificate, TemporaryDirectory, until } from "@holdfast/testkit";
@@ -58,8 +58,8 @@ describe("the start of a Kafka subscription", { skip: lacksKafka() }, () => {
         ),
     );
   /** Returns a topic, and the means to create and delete a subscription that has a group and starts at `latest`. */
-  const prepare = async (t) => {
-    const all = await serveKafka(t);
+  const prepare = async (t, settings = {}) => {
+    const all = await serveKafka(t, settings);
     const topic = await broker.createTopic();
     const properties = { "bootstrap.servers": broker.address, "group.id": topic };
     await all.send("POST", "/kafka-clusters", { name: "own", properties });
@@ -221,6 +221,43 @@ describe("the start of a Kafka subscription", { skip: lacksKafka() }, () => {
     await create();
     await broker.produce(topic, [{ key: "k", value: "2", partition: 1 }]);
     await expectInputs(1, 2);
+  });
+
+  it("starts where it first started if it is restored from a time before it had a position", async (t) => {
+    const [data, backup] = [folder.file("data"), folder.file("backup")];
+    const { server, topic, properties, create, setReachable, produce } = await prepare(t, { data });
+    await produce(0, 1);
+    await reset(topic, topic, 1n);
+    await setReachable(false);
+    const { id } = await create();
+    await server.close();
+    cpSync(data, backup, { recursive: true });
+    await produce(2);
+    for (const directory of [data, backup]) {
+      const reopened = await serveKafka(t, { data: directory });
+      await reopened.send("PATCH", "/kafka-clusters/own", { properties });
+      assert.deepEqual(await reopened.inputs(2), [1, 2]);
+      await until(async () => (await committed(topic)) === 3);
+      assert.deepEqual((await reopened.get(`/subscriptions/${id}`)).failures, []);
+      await reopened.server.close();
+    }
+  });
+
+  it("records a failure if it starts at the commit of an unknown subscription, and can be reset", async (t) => {
+    const { server, topic, properties, begin, produce } = await prepare(t);
+    const first = await begin();
+    await server.close();
+    await produce(3);
+    const { send, subscribe, inputs } = await serveKafka(t);
+    await send("POST", "/kafka-clusters", { name: "own", properties });
+    const detail = await subscribe(`own/${topic}`, "cart/add", {});
+    assert.deepEqual(await inputs(1), [3]);
+    const [{ offset, message }] = (await detail()).failures;
+    assert.deepEqual([offset, message.includes(first.id)], ["2", true]);
+    await send("DELETE", `/subscriptions/${detail.id}`);
+    await reset(topic, topic, 0n);
+    await subscribe(`own/${topic}`, "cart/add", {});
+    assert.deepEqual(await inputs(4), [3, 1, 2, 3]);
   });
 
   it("keeps only the newest positions", async (t) => {

@@ -1,0 +1,29 @@
+/**
+ * The metadata that a subscription commits with each offset. A committed offset proves only that some log has the earlier
+ * records. After a restore, that is not this log, so a subscription without a stored position must recognize such offsets.
+ */
+
+import type { Tables } from "@holdfast/engine";
+
+import { progressOf, START } from "./stored.ts";
+import type { Commit } from "./topic-client.ts";
+
+/** `origin` is the offset at which the subscription started to read the partition, or -1 for the partition's start. */
+export type Mark = { readonly subscriptionId: string; readonly origin: bigint };
+
+/** Returns the commits for the next offset of each partition. */
+export function marked(tables: Tables, id: string, topicId: string, offsets: readonly bigint[]): Commit[] {
+  const { origin } = progressOf(id).start.tryGet(tables, START) ?? {};
+  const origins = origin?.topicId === topicId ? origin.offsets : [];
+  return offsets.map((offset, partition) => ({
+    offset,
+    metadata: `holdfast/${id}/${origins[partition] ?? -1}`,
+  }));
+}
+
+/** Returns undefined if another consumer, or a reset of the group, has set the offset. */
+export function markOf({ metadata }: Commit): Mark | undefined {
+  const [, subscriptionId, origin] = /^holdfast\/(\w{1,64})\/(-1|\d{1,19})$/.exec(metadata ?? "") ?? [];
+  if (subscriptionId === undefined || origin === undefined) return undefined;
+  return { subscriptionId, origin: BigInt(origin) };
+}
