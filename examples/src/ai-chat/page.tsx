@@ -2,19 +2,21 @@
 import { useChat } from "@ai-sdk/react";
 import { HoldfastChatTransport } from "@holdfast/ai/transport";
 import { generateId, lastAssistantMessageIsCompleteWithApprovalResponses, type UIMessage } from "ai";
-import type { ReactNode } from "react";
+import { useEffect, type ReactNode } from "react";
 import { createRoot } from "react-dom/client";
 
 const transport = new HoldfastChatTransport({ api: "/api/chat" });
 
 function Chat({ id, stored }: { readonly id: string; readonly stored: UIMessage[] }): ReactNode {
-  const { messages, status, error, sendMessage, addToolApprovalResponse } = useChat({
+  const chat = useChat({
     id,
     messages: stored,
     transport,
     resume: true,
     sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithApprovalResponses,
   });
+  useEffect(() => transport.attach(chat));
+  const { messages, status, error, sendMessage, addToolApprovalResponse } = chat;
   const show = (part: UIMessage["parts"][number], key: number): ReactNode => {
     if (part.type === "text") return <p key={key}>{part.text}</p>;
     if (!("toolCallId" in part)) return undefined;

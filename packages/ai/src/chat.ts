@@ -87,11 +87,16 @@ export function chat(
       // An answer can complete between two reads. In the other order, a page would get neither its invocation nor its result.
       const open = await ctx.state.get<Open>(OPEN);
       const version = await history.length();
-      const [message] = await history.read({ from: open?.index ?? Math.max(0, version - 1), limit: 1 });
+      let index = open?.index ?? Math.max(0, version - 1);
+      const [message] = await history.read({ from: index, limit: 1 });
+      let question = message;
+      while (question?.role === "assistant" && index > 0)
+        [question] = await history.read({ from: --index, limit: 1 });
       const unfinished = await ctx.state.get<Unfinished>(UNFINISHED);
       return {
         invocationId: open?.invocationId,
         message,
+        question,
         version,
         isUnfinished: unfinished?.version === version,
       };

@@ -7,7 +7,14 @@ import { isToolUIPart, type UIMessage } from "ai";
 
 import { checkSize } from "./message-size.ts";
 import { UNKNOWN_OUTCOME } from "./provider-error.ts";
-import { countSteps, type Submission, type ToolResponse, type ToolResponses } from "./wire.ts";
+import {
+  countSteps,
+  isSame,
+  storedForm,
+  type Submission,
+  type ToolResponse,
+  type ToolResponses,
+} from "./wire.ts";
 
 type Part = UIMessage["parts"][number];
 
@@ -63,17 +70,6 @@ function withResults(message: UIMessage, results: ToolResponses | undefined): UI
   };
   checkSize(completed);
   return completed;
-}
-
-/** True if a stored entry is the given user message, without changes. */
-export function isSame(entry: UIMessage | undefined, message: UIMessage): boolean {
-  return (
-    entry?.id === message.id && JSON.stringify(storedForm(entry)) === JSON.stringify(storedForm(message))
-  );
-}
-
-function storedForm({ id, role, parts, metadata }: UIMessage): UIMessage {
-  return metadata === undefined ? { id, role, parts } : { id, role, parts, metadata };
 }
 
 /** Returns the stored answer to a message that a page has submitted again. A page does so if it has not received the answer. */

@@ -9,6 +9,7 @@ import { z } from "zod";
 
 import { ChatHarness } from "./testing/chat-harness.ts";
 import { finish, hang, scriptedModel, toolCall } from "./testing/scripted-model.ts";
+import { HoldfastChatTransport } from "./transport.ts";
 
 const inputSchema = z.object({});
 const PAID = ["Hi", "[pay output-available]|Paid."];
@@ -51,6 +52,19 @@ describe("a page that submits a stored message again", () => {
       if (state === "followed by a message") assert.match(tab.error.message, /later messages/);
       else assert.deepEqual(tab.shown, PAID);
       assert.deepEqual([(await harness.tab()).shown.slice(0, 2), harness.runs], [PAID, ["pay"]]);
+    });
+
+  for (const isRendered of [false, true])
+    it(`cannot undo another tab's edit with an unchanged edit of a ${isRendered ? "rendered" : "loaded"} message`, async () => {
+      await using harness = await open(scriptedModel(["One."], ["Two."], [toolCall("pay")], ["Paid."]));
+      const editor = await harness.tab();
+      for (const text of ["Hello", "Next"]) await editor.sendMessage({ text });
+      const stale = await (isRendered ? harness.renderedTab() : harness.tab());
+      const messageId = editor.messages[0].id;
+      await editor.sendMessage({ text: "Hi", messageId });
+      await stale.sendMessage({ text: "Hello", messageId });
+      assert.match(stale.error?.message ?? "", /was edited or removed/);
+      assert.deepEqual((await harness.tab()).shown, PAID);
     });
 
   for (const source of ["loaded", "submitted"])
@@ -121,23 +135,72 @@ describe("a page whose submission has failed", () => {
   });
 });
 
-for (const hasSubmitted of [false, true])
-  it(`does not resume the answer to another tab's question after a ${hasSubmitted ? "submission" : "load"}`, async () => {
-    await using harness = await open(scriptedModel(["One."], ["Two."]));
-    const first = await harness.tab();
-    await first.sendMessage({ text: "First" });
-    await until(async () => (await harness.latest()).version === 2);
-    const second = await harness.tab();
-    const [tab, other] = hasSubmitted ? [first, second] : [second, first];
-    await tab.resumeStream();
-    assert.deepEqual([tab.shown, tab.error], [["First", "One."], undefined]);
-    await other.sendMessage({ text: "Second" });
-    await tab.resumeStream();
-    assert.deepEqual(
-      [tab.shown, tab.error?.message],
-      [["First", "One."], "This page does not show the chat's last message. Reload the chat."],
-    );
+describe("a page that resumes", () => {
+  for (const source of ["submitted", "loaded", "rendered", "loaded twice"])
+    for (const change of ["message", "edit"])
+      it(`does not show the answer to another tab's ${change} under a question that it has ${source}`, async () => {
+        await using harness = await open(scriptedModel(["One."], ["Two."]));
+        const first = await harness.tab();
+        await first.sendMessage({ text: "First" });
+        const second = await (source === "rendered" ? harness.renderedTab() : harness.tab());
+        const [tab, other] = source === "submitted" ? [first, second] : [second, first];
+        await tab.resumeStream();
+        assert.deepEqual([tab.shown, tab.error], [["First", "One."], undefined]);
+        const messageId = change === "edit" ? first.messages[0].id : undefined;
+        await other.sendMessage({ text: "Second", messageId });
+        if (source === "loaded twice") await tab.holdfast.messages("c1");
+        await tab.resumeStream();
+        assert.deepEqual(
+          [tab.shown, tab.error?.message],
+          [["First", "One."], "This page does not show the chat's last message. Reload the chat."],
+        );
+        tab.messages = await tab.holdfast.messages("c1");
+        await tab.resumeStream();
+        assert.deepEqual([tab.shown.slice(-2), tab.error], [["Second", "Two."], undefined]);
+      });
+
+  it("follows its own message while that is queued behind another answer", async () => {
+    const gate = Promise.withResolvers<void>();
+    const model = scriptedModel([() => gate.promise, "One."], ["Two."]);
+    await using harness = await open(model);
+    const types: string[] = [];
+    const tab = await harness.tab({}, async (url, init) => {
+      const response = await harness.fetch(url, init);
+      types.push(JSON.parse(init.body).type);
+      return response;
+    });
+    void (await harness.tab()).sendMessage({ text: "First" });
+    await until(() => model.doStreamCalls.length === 1);
+    void tab.sendMessage({ text: "Second" });
+    await until(() => types.includes("follow"));
+    await tab.stop();
+    const resumed = tab.resumeStream();
+    await until(() => types.includes("latest"));
+    gate.resolve();
+    await resumed;
+    assert.deepEqual([tab.shown, tab.error], [["Second", "Two."], undefined]);
   });
+
+  it("keeps a tool result that it has not submitted, and does not run the tool again", async () => {
+    await using harness = await open(
+      scriptedModel([toolCall("wallet")]),
+      {},
+      { wallet: tool({ inputSchema }) },
+    );
+    let runs = 0;
+    const tab = await harness.tab({ onToolCall: () => void runs++ });
+    await tab.sendMessage({ text: "Hi" });
+    await tab.addToolOutput({ tool: "wallet", toolCallId: "wallet", output: "charged" });
+    await tab.resumeStream();
+    assert.deepEqual([tab.shown, runs], [["Hi", "[wallet output-available]"], 1]);
+  });
+
+  it("fails with an explanation if it is not attached", async () => {
+    await using harness = await open(scriptedModel());
+    const transport = new HoldfastChatTransport({ fetch: harness.fetch });
+    await assert.rejects(transport.reconnectToStream({ chatId: "c1" }), /transport\.attach/);
+  });
+});
 
 describe("the history", () => {
   for (const callback of ["prepareStep", "toModelOutput", "onStepEnd"])

@@ -4,9 +4,9 @@ import { TerminalError } from "@holdfast/sdk";
 import type { UIMessage } from "ai";
 
 import type { ChatDefinition } from "./chat.ts";
-import { isSame, messagesOf } from "./history.ts";
+import { messagesOf } from "./history.ts";
 import { readAction } from "./validate.ts";
-import { streamName, type Action, type Rejected, type Submission } from "./wire.ts";
+import { isSame, streamName, type Action, type Rejected, type Submission } from "./wire.ts";
 
 /** The methods that the route uses. The result of `connect`, the embedded engine and the test engine all have them. */
 export interface ChatClient {
@@ -84,19 +84,10 @@ async function perform(
     return (await client.send(chat.answer, ...(args as never))).invocationId;
   };
   switch (action.type) {
-    case "messages": {
-      const entries = await readEntries(client, chat, chatId);
-      return Response.json({ messages: messagesOf(entries), version: entries.length });
-    }
-    case "latest": {
-      const latest = await call(client, chat.latest, chatId);
-      if (await showsLastQuestion({ client, chat }, chatId, action, latest.version))
-        return Response.json(latest);
-      // The page would show the answer under a different question.
-      return new Response("This page does not show the chat's last message. Reload the chat.", {
-        status: 409,
-      });
-    }
+    case "messages":
+      return Response.json({ messages: await chatMessages(client, chat, chatId) });
+    case "latest":
+      return Response.json(await call(client, chat.latest, chatId));
     case "submit":
       return Response.json({ invocationId: await submit(action.submission) });
     case "stop": {
@@ -129,21 +120,6 @@ async function readEntries(client: ChatClient, chat: ChatDefinition, chatId: str
     if (page.length === 0) return entries;
     entries.push(...page);
   }
-}
-
-/** Returns true if the page shows the last user message among the first `length` entries of the history. */
-async function showsLastQuestion(
-  { client, chat }: Pick<ChatRouteOptions, "client" | "chat">,
-  chatId: string,
-  { version, questionId }: Action & { type: "latest" },
-  length: number,
-): Promise<boolean> {
-  if (version === undefined && questionId === undefined) return true;
-  for (let index = length - 1; index >= (version ?? 0); index--) {
-    const [entry] = await call(client, chat.entries, chatId, index);
-    if (entry?.role === "user") return version === undefined && entry.id === questionId;
-  }
-  return true;
 }
 
 /** Responds with the stream events of one invocation. Closing the response does not affect the invocation. */

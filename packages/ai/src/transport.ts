@@ -3,15 +3,15 @@ import type { StreamEvent } from "@holdfast/protocol";
 import type { ChatRequestOptions, ChatTransport, UIMessage, UIMessageChunk } from "ai";
 
 import { chunksOf } from "./message-chunks.ts";
+import { submissionOf } from "./submission.ts";
 import {
   countSteps,
+  isSame,
   type Action,
   type Item,
   type Latest,
   type Rejected,
   type Submission,
-  type ToolResponse,
-  type ToolResponses,
 } from "./wire.ts";
 
 /** Options of `HoldfastChatTransport`. */
@@ -21,6 +21,24 @@ export interface ChatTransportOptions {
   /** Sends the requests. Use it to add credentials. Defaults to the global `fetch`. */
   readonly fetch?: typeof fetch;
 }
+
+/** The result of `useChat`, or a `Chat` instance. */
+export interface ChatPage {
+  readonly id: string;
+  readonly messages: readonly UIMessage[];
+}
+
+/** A submission whose answer has not ended. It has an invocation once the route has confirmed it. */
+type Pending = { readonly submission: Submission; invocationId?: string };
+
+type ChatState = {
+  page?: ChatPage;
+  pending?: Pending | undefined;
+  /** The versions of each user message that the page may have shown before an edit, by ID. They identify a retry. */
+  readonly known: Map<string, readonly UIMessage[]>;
+  /** The IDs of the user messages whose submission the route has not confirmed. */
+  readonly unsent: Set<string>;
+};
 
 type Caller = Pick<ChatRequestOptions, "headers"> & {
   readonly chatId: string;
@@ -32,8 +50,6 @@ const RETRY_MS_MIN = 100;
 const RETRY_MS_MAX = 3_000;
 /** About a minute. */
 const FAILURES_MAX = 24;
-/** In characters of JSON. Large results of the server's own tools must not make a message exceed the request limit. */
-const RESULTS_LENGTH_MAX = 500_000;
 
 /** A response that a retry would not change. */
 class RejectedError extends Error {}
@@ -42,24 +58,14 @@ class RejectedError extends Error {}
  * The `stop` function of `useChat` only disconnects, because `useChat` also calls it when the component unmounts. To stop an
  * answer, call `stop` on the transport.
  *
- * @example useChat({ id, messages: await transport.messages(id), transport, resume: true });
+ * @example
+ * const chat = useChat({ id, messages: stored, transport, resume: true });
+ * useEffect(() => transport.attach(chat));
  */
 export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implements ChatTransport<Message> {
   readonly resumeStreamIsReplay = true;
   readonly #options: ChatTransportOptions;
-  /** The version of the history that `messages` returned, by chat. A submission removes it. */
-  readonly #versions = new Map<string, number>();
-  /** The ID of the page's last user message at the time of its last submission, by chat. */
-  readonly #questionIds = new Map<string, string | undefined>();
-  /** The submission that is being answered, by chat. */
-  readonly #submissions = new Map<string, Submission>();
-  /** The IDs of the user messages whose submission the route has not confirmed. */
-  readonly #unsent = new Set<string>();
-  /**
-   * By chat, the JSON of the last submitted user message, and of the last one in each history that was loaded since. The page
-   * may show any of them. They distinguish a retry from an edit.
-   */
-  readonly #lastMessages = new Map<string, Set<string>>();
+  readonly #chats = new Map<string, ChatState>();
 
   constructor(options: ChatTransportOptions = {}) {
     this.#options = options;
@@ -67,55 +73,93 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
 
   /** Returns the stored messages. An answer that is in flight arrives when `useChat` resumes. */
   async messages(chatId: string): Promise<Message[]> {
-    const stored = await this.#json<{ messages: Message[]; version: number }>(
-      { chatId },
-      { type: "messages" },
-    );
-    this.#versions.set(chatId, stored.version);
-    const last = stored.messages.findLast(({ role }) => role === "user");
-    const known = this.#lastMessages.get(chatId) ?? new Set();
-    if (last !== undefined) this.#lastMessages.set(chatId, known.add(JSON.stringify(last)));
-    return stored.messages;
+    const { messages } = await this.#json<{ messages: Message[] }>({ chatId }, { type: "messages" });
+    const { known } = this.#stateOf(chatId);
+    for (const message of messages) {
+      const versions = known.get(message.id) ?? [];
+      if (message.role === "user" && !versions.some((each) => isSame(each, message)))
+        known.set(message.id, [...versions, message]);
+    }
+    return messages;
+  }
+
+  /**
+   * Lets the transport see which messages a page shows, because the AI SDK does not pass them when it resumes. In React,
+   * pass the result of `useChat` after every render. Elsewhere, pass the `Chat` instance once.
+   */
+  attach(page: ChatPage): void {
+    const state = this.#stateOf(page.id);
+    state.page = page;
+    // A known message that has changed can be an edit that is about to be submitted.
+    for (const message of page.messages)
+      if (message.role === "user" && !state.known.has(message.id)) state.known.set(message.id, [message]);
   }
 
   /** Cancels the answer that is in flight. Its stream ends when the partial answer is stored. */
   async stop(chatId: string): Promise<void> {
-    await this.#json({ chatId }, { type: "stop", submission: this.#submissions.get(chatId) });
+    await this.#json({ chatId }, { type: "stop", submission: this.#stateOf(chatId).pending?.submission });
   }
 
   async sendMessages(options: SendOptions<Message>): Promise<ReadableStream<UIMessageChunk>> {
-    const submission = submissionOf(options, this.#unsent, this.#lastMessages.get(options.chatId));
+    const state = this.#stateOf(options.chatId);
+    const submission = submissionOf(options, state.unsent, state.known);
     const messages = submission.type === "respond" ? [] : [...(submission.unsent ?? []), submission.message];
-    for (const { id } of messages) this.#unsent.add(id);
-    // A submission can be accepted although its response is lost.
-    if (submission.type !== "respond")
-      this.#lastMessages.set(options.chatId, new Set([JSON.stringify(submission.message)]));
-    this.#versions.delete(options.chatId);
-    this.#questionIds.set(options.chatId, options.messages.findLast(({ role }) => role === "user")?.id);
-    this.#submissions.set(options.chatId, submission);
+    for (const message of messages) {
+      state.unsent.add(message.id);
+      // A submission can be accepted although its response is lost.
+      state.known.set(message.id, [message]);
+    }
+    const pending: Pending = { submission };
+    state.pending = pending;
     const { invocationId } = await this.#json<{ invocationId: string }>(options, {
       type: "submit",
       submission,
     });
-    for (const { id } of messages) this.#unsent.delete(id);
-    return this.#stream(options, [], invocationId, () => {
-      if (this.#submissions.get(options.chatId) === submission) this.#submissions.delete(options.chatId);
-    });
+    pending.invocationId = invocationId;
+    for (const { id } of messages) state.unsent.delete(id);
+    return this.#streamPending(options, pending);
   }
 
   async reconnectToStream(caller: Caller): Promise<ReadableStream<UIMessageChunk> | null> {
-    this.#submissions.delete(caller.chatId);
-    const { invocationId, message, version, isUnfinished } = await this.#json<Latest>(caller, {
-      type: "latest",
-      version: this.#versions.get(caller.chatId),
-      questionId: this.#questionIds.get(caller.chatId),
-    });
+    const latest = await this.#json<Latest>(caller, { type: "latest" });
+    const { invocationId, message, question, isUnfinished } = latest;
+    // The page attaches itself in an effect, which runs after the effect that has called this method.
+    const state = this.#stateOf(caller.chatId);
+    if (state.page === undefined) throw new Error("To resume a chat, pass it to transport.attach.");
+    const { messages } = state.page;
+    const shown = messages.findLast(({ role }) => role === "user");
+    if (!isSameQuestion(shown, question)) {
+      const { pending } = state;
+      // The history lacks a message while it is queued behind another answer.
+      if (
+        pending?.invocationId !== undefined &&
+        pending.submission.type !== "respond" &&
+        isSameQuestion(shown, pending.submission.message)
+      )
+        return this.#streamPending(caller, pending);
+      if (question === undefined) return null;
+      throw new Error("This page does not show the chat's last message. Reload the chat.");
+    }
+    state.pending = undefined;
     const stored = message?.role === "assistant" ? chunksOf(message) : [];
     // This reason keeps `useChat` from retrying the answer automatically.
     if (isUnfinished && stored.length > 0) stored.push({ type: "finish", finishReason: "interrupted" });
-    // An answer can complete between `messages` and this request. It then comes from the history.
-    const hasNews = stored.length > 0 && version !== this.#versions.get(caller.chatId);
+    // An answer can complete after the page has loaded. It then comes from the history.
+    const hasNews = message?.role === "assistant" && !showsAll(messages.at(-1), message);
     return invocationId !== undefined || hasNews ? this.#stream(caller, stored, invocationId) : null;
+  }
+
+  #stateOf(chatId: string): ChatState {
+    const state = this.#chats.get(chatId) ?? { known: new Map(), unsent: new Set() };
+    this.#chats.set(chatId, state);
+    return state;
+  }
+
+  #streamPending(caller: Caller, pending: Pending): ReadableStream<UIMessageChunk> {
+    const state = this.#stateOf(caller.chatId);
+    return this.#stream(caller, [], pending.invocationId, () => {
+      if (state.pending === pending) state.pending = undefined;
+    });
   }
 
   #stream(
@@ -182,55 +226,33 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   }
 }
 
-/** Sends only what is new. The server has the history. */
-function submissionOf(
-  { trigger, messageId, messages }: SendOptions<UIMessage>,
-  unsentIds: ReadonlySet<string>,
-  lastMessages: ReadonlySet<string> | undefined,
-): Submission {
-  const message = messages.at(-1);
-  if (message === undefined) throw new Error("The chat has no message to submit.");
-  if (message.role !== "assistant") {
-    const unsent = messages.slice(0, -1).filter(({ id }) => unsentIds.has(id));
-    const content = { message, ...(unsent.length === 0 ? {} : { unsent }), ...resultsIn(messages) };
-    if (trigger === "submit-message" && messageId === undefined)
-      return { id: `append:${message.id}`, type: "append", ...content };
-    // An edit and a retry both pass a message ID. The server compares the message, but another tab may have edited its copy.
-    const isRetry = lastMessages?.has(JSON.stringify(message)) === true;
-    const type = trigger === "submit-message" ? "replace" : "regenerate";
-    return { id: `${type}:${randomId()}`, type, isRetry, ...content };
-  }
-  // The history rejects a second response. With a fixed ID, a rejected or stopped response would block the next one.
-  return { id: `respond:${randomId()}`, type: "respond", ...responsesIn(message) };
+/** Ignores metadata, which a page may add for its own use. */
+function isSameQuestion(shown: UIMessage | undefined, other: UIMessage | undefined): boolean {
+  return (
+    shown !== undefined &&
+    shown.id === other?.id &&
+    JSON.stringify(shown.parts) === JSON.stringify(other.parts)
+  );
 }
 
-/** Returns the tool results in the last step of the previous answer. The page may have added them without submitting them. */
-function resultsIn(messages: readonly UIMessage[]): { readonly results?: ToolResponses } {
-  const answer = messages.findLast(({ role }) => role === "assistant");
-  if (answer === undefined) return {};
-  const all = responsesIn(answer);
-  const responses = all.responses.filter(({ approved }) => approved === undefined);
-  const isSent = responses.length > 0 && JSON.stringify(responses).length <= RESULTS_LENGTH_MAX;
-  return isSent ? { results: { ...all, responses } } : {};
-}
-
-function responsesIn(message: UIMessage): ToolResponses {
-  const stepStart = message.parts.findLastIndex(({ type }) => type === "step-start");
-  const responses = message.parts.slice(stepStart + 1).flatMap((part): ToolResponse[] => {
-    if (!("toolCallId" in part)) return [];
-    const { toolCallId, state, approval, output, errorText } = part;
-    if (state === "approval-responded")
-      return [{ toolCallId, approved: approval.approved, reason: approval.reason }];
-    return state === "output-available" || state === "output-error"
-      ? [{ toolCallId, output, errorText }]
-      : [];
-  });
-  return { messageId: message.id, steps: countSteps(message), responses };
-}
-
-/** Browsers provide `crypto.randomUUID` only in secure contexts. */
-function randomId(): string {
-  return crypto.getRandomValues(new Uint32Array(4)).join("-");
+/**
+ * True if a page shows everything that a stored answer has. The page can be ahead, because it adds decisions and tool results
+ * before it submits them. Showing such an answer again would discard them, and would run the browser's tools again.
+ */
+function showsAll(shown: UIMessage | undefined, stored: UIMessage): boolean {
+  if (shown?.id !== stored.id || countSteps(shown) !== countSteps(stored)) return false;
+  const contentOf = ({ parts }: UIMessage): UIMessage["parts"] =>
+    parts.filter(({ type }) => type !== "step-start");
+  const [own, parts] = [contentOf(shown), contentOf(stored)];
+  const shows = (part: UIMessage["parts"][number], index: number): boolean => {
+    const other = own[index];
+    if (other?.type !== part.type) return false;
+    if ("text" in part && "text" in other) return other.text === part.text;
+    if (!("toolCallId" in part && "toolCallId" in other) || other.state === part.state) return true;
+    if (part.state === "approval-requested") return other.state === "approval-responded";
+    return part.state === "input-available" && other.state.startsWith("output-");
+  };
+  return own.length === parts.length && parts.every(shows);
 }
 
 /** Returns a function that converts the events of one invocation to chunks. */

@@ -10,8 +10,7 @@ const ID = /^[\x21-\x7e]{1,200}$/;
 export function readAction(body: unknown): Action & { readonly chatId: string } {
   const action = fields(body, "The request");
   checkId(action["chatId"], "chatId");
-  const { type, submission, after, version = 0 } = action;
-  check(Number.isSafeInteger(version) && Number(version) >= 0, "version must be a non-negative integer");
+  const { type, submission, after } = action;
   if (type === "submit" || (type === "stop" && submission !== undefined)) readSubmission(submission);
   else if (type === "follow") {
     checkId(action["invocationId"], "invocationId");

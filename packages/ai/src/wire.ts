@@ -43,12 +43,7 @@ export type Submission = { readonly id: string } & (
 /** A request to the route. */
 export type Action =
   | { readonly type: "messages" }
-  /** A page sends the `version` of the history that it has loaded or, after a submission, the ID of its last user message. */
-  | {
-      readonly type: "latest";
-      readonly version?: number | undefined;
-      readonly questionId?: string | undefined;
-    }
+  | { readonly type: "latest" }
   | { readonly type: "submit"; readonly submission: Submission }
   | { readonly type: "follow"; readonly invocationId: string; readonly after?: string | undefined }
   | { readonly type: "stop"; readonly submission?: Submission | undefined };
@@ -62,6 +57,8 @@ export interface Latest {
   readonly invocationId?: string | undefined;
   /** The last stored message. If an invocation is answering, this is the message that it answers or continues. */
   readonly message?: UIMessage | undefined;
+  /** The user message that `message` is or answers. */
+  readonly question?: UIMessage | undefined;
   /** The number of entries in the history. */
   readonly version: number;
   /** True if the last answer has failed or was stopped. */
@@ -81,6 +78,17 @@ export type Item =
 export function countSteps({ parts }: UIMessage): number {
   return parts.filter(({ type }, index) => type !== "step-start" && parts[index - 1]?.type === "step-start")
     .length;
+}
+
+/** True if a stored entry is the given user message, without changes. */
+export function isSame(entry: UIMessage | undefined, message: UIMessage): boolean {
+  return (
+    entry?.id === message.id && JSON.stringify(storedForm(entry)) === JSON.stringify(storedForm(message))
+  );
+}
+
+export function storedForm({ id, role, parts, metadata }: UIMessage): UIMessage {
+  return metadata === undefined ? { id, role, parts } : { id, role, parts, metadata };
 }
 
 export function streamName(service: string, chatId: string): string {

@@ -9,7 +9,7 @@ import {
   type UIMessage,
 } from "ai";
 
-import { chat, chatRoute, type ChatDefinition, type ChatSettings } from "../index.ts";
+import { chat, chatMessages, chatRoute, type ChatDefinition, type ChatSettings } from "../index.ts";
 import { HoldfastChatTransport } from "../transport.ts";
 
 /** The equivalent of `useChat` in one browser tab. */
@@ -30,6 +30,7 @@ export class Tab extends AbstractChat<UIMessage> {
     const sendAutomaticallyWhen = lastAssistantMessageIsCompleteWithApprovalResponses;
     super({ id: "c1", transport, state, sendAutomaticallyWhen, ...init });
     this.holdfast = transport;
+    transport.attach(this);
   }
 
   /** One line for each message. */
@@ -75,6 +76,14 @@ export class ChatHarness {
   async tab(init: ChatInit<UIMessage> = {}, fetch = this.fetch): Promise<Tab> {
     const transport = new HoldfastChatTransport({ fetch });
     const tab = new Tab(transport, await transport.messages("c1"), init);
+    this.#tabs.push(tab);
+    return tab;
+  }
+
+  /** Loads a page that was rendered on the server. */
+  async renderedTab(): Promise<Tab> {
+    const messages = await chatMessages(this.engine, this.chat, "c1");
+    const tab = new Tab(new HoldfastChatTransport({ fetch: this.fetch }), messages, {});
     this.#tabs.push(tab);
     return tab;
   }
