@@ -7,12 +7,12 @@ import type { RequestRow } from "../database/requests.ts";
 import type { ActivationTable, DeploymentTable, EnvironmentTable } from "../database/tables.ts";
 import { isDeploymentOf } from "../model/deployment-id.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
-import { UNDER_WAY, type DeploymentStatus } from "../model/deployment-status.ts";
+import { RUNNING, UNDER_WAY, type DeploymentStatus } from "../model/deployment-status.ts";
 import { differences, type Difference, type Version } from "../model/differences.ts";
 import { FAILURES, type FailureCode } from "../model/failure-codes.ts";
 import { canRollBackTo, possibleActions, type DeploymentAction } from "../model/gate.ts";
 import type { Instance, InstanceTrouble, WorkerReadiness } from "../model/interfaces/region.ts";
-import { missingRegionText } from "../model/missing-region-text.ts";
+import { missingRegionsOf, missingRegionText } from "../model/missing-regions.ts";
 import { readinessFieldsOf } from "../model/patch/worker-readiness.ts";
 import { parsePlan, type Plan } from "../model/plan.ts";
 import { isInScope, type Scope } from "../model/scope.ts";
@@ -156,8 +156,8 @@ export interface DeploymentDetail extends DeploymentView {
   })[];
   readonly regions: readonly string[];
   /**
-   * Status notes from the regions, as complete sentences. They describe what the deployment is waiting for, and any changes
-   * made to it outside Slipway.
+   * Status notes from the regions, as complete sentences. They describe what the deployment is waiting for, any changes
+   * made to it outside Slipway, and any of its regions that are no longer configured.
    */
   readonly notes?: readonly string[];
   /** The differences from the live deployment. Undefined if this deployment is live or nothing is live. */
@@ -274,10 +274,7 @@ export class Views {
       const { heldUpTo: upTo, heldBy, heldAt, heldReason } = row;
       const held = { upTo: upTo ?? 0, actor: heldBy ?? "", at: heldAt ?? 0, ...given("reason", heldReason) };
       const missingRegions = row.isStopped === 1 ? [] : this.#missingRegions(live);
-      const notes = [
-        ...missingRegions.map((region) => `${region}: ${missingRegionText(row.liveId ?? "")}.`),
-        ...this.#notesOf(live?.id ?? ""),
-      ];
+      const notes = this.#notesOf(live?.id ?? "", missingRegions);
       const canary = relevant
         .map((each) => canaryView(each, this.#core.clock.now()))
         .findLast((each) => each !== undefined && each.actions.length > 0);
@@ -314,14 +311,16 @@ export class Views {
     return { all: instances.length, healthy, ...(trouble && { trouble }) };
   }
 
-  #notesOf(deployment: string): readonly string[] {
-    return this.#core.regions.flatMap((region) => region.notes?.().get(deployment) ?? []);
+  #notesOf(deployment: string, missingRegions: readonly string[]): readonly string[] {
+    return [
+      ...missingRegions.map((region) => `${region}: ${missingRegionText(deployment)}.`),
+      ...this.#core.regions.flatMap((region) => region.notes?.().get(deployment) ?? []),
+    ];
   }
 
   /** A region that was renamed or removed reports nothing, so its deployments would otherwise look healthy. */
   #missingRegions(row: DeploymentRow | undefined): readonly string[] {
-    const planned = parsePlan(row?.plan ?? null)?.regions ?? [];
-    return planned.filter((region) => !this.#core.regions.some(({ name }) => name === region));
+    return missingRegionsOf(this.#core.regions, parsePlan(row?.plan ?? null)?.regions ?? []);
   }
 
   #placed(deployment: string | undefined): readonly PlacedInstance[] {
@@ -371,7 +370,8 @@ export class Views {
     const earlierProject = await this.#earlierProject(row);
     const plan = parsePlan(row.plan);
     const instances = this.#placed(id);
-    const notes = this.#notesOf(id);
+    const isInUse = row.liveId === id || RUNNING.includes(row.status);
+    const notes = this.#notesOf(id, isInUse ? this.#missingRegions(row) : []);
     const workers = plan?.workers?.map(({ name, count }) => ({
       name,
       count,

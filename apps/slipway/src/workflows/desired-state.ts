@@ -5,11 +5,18 @@ import { reasonOf } from "../model/error-reason.ts";
 import type { Edge, EdgeRoute } from "../model/interfaces/edge.ts";
 import type { InstanceSpec, Region } from "../model/interfaces/region.ts";
 import type { Secrets } from "../model/interfaces/secrets.ts";
+import { missingRegionsOf } from "../model/missing-regions.ts";
 import { clusterTermsOf, parsePlan, termsOf, type Plan } from "../model/plan.ts";
 import { RouteDistributor } from "./region-routes.ts";
 
 /** A route without its version. All routes from one pass share the same version. */
 type Route = Omit<EdgeRoute, "version">;
+
+const REGION_MISSING = {
+  state: "offline",
+  reason:
+    "The application is deployed to a region that is no longer configured. Its owner must restore the region or deploy to another region.",
+} as const;
 
 /** A program that must run. */
 interface Wanted {
@@ -87,7 +94,7 @@ export class DesiredState {
       const instances = wanted.filter(({ where }) => where.includes(region.name)).map(({ spec }) => spec);
       region.apply({ generation: this.#generation, instances, live, ...forClusters });
     }
-    const all = await this.#routes(wanted.map(({ spec }) => spec));
+    const all = await this.#routes(wanted);
     const balances = new Map(
       wanted.flatMap(({ spec, balance }) => (balance ? [[spec.deployment, balance]] : [])),
     );
@@ -183,25 +190,36 @@ export class DesiredState {
    * Returns the route of each host name. Every running deployment has its own host name, so it can be viewed before it is
    * live.
    */
-  async #routes(running: readonly InstanceSpec[]): Promise<Map<string, Route>> {
+  async #routes(running: readonly Wanted[]): Promise<Map<string, Route>> {
     const { database, baseDomain } = this.#parts;
     const environments = await database.read
       .selectFrom("environment")
       .innerJoin("project", "project.id", "environment.projectId")
       .leftJoin("deletion", "deletion.id", "project.deletionId")
+      .leftJoin("deployment as live", "live.id", "environment.liveId")
       .select(["environment.id", "environment.label", "environment.liveId", "environment.port"])
-      .select(["environment.isStopped", "environment.replacingId", "deletion.dueAt"])
+      .select([
+        "environment.isStopped",
+        "environment.replacingId",
+        "deletion.dueAt",
+        "live.plan",
+        "live.status",
+      ])
       .execute();
     const domains = await database.read.selectFrom("domain").select(["host", "environmentId"]).execute();
     const splits = await canarySplits(database.read);
     const routes = new Map<string, Route>();
-    for (const { deployment } of running) routes.set(`${deployment}.${baseDomain}`, { deployment });
+    for (const { where, spec } of running) {
+      const { deployment } = spec;
+      if (spec.worker === undefined)
+        routes.set(`${deployment}.${baseDomain}`, { deployment, ...this.#regionState(where, true) });
+    }
     for (const row of environments) {
       const canary = splits.get(row.id);
       const route: Route = {
         deployment: row.liveId ?? undefined,
         environment: row.id,
-        ...stateOf(row),
+        ...(stateOf(row) ?? this.#regionState(parsePlan(row.plan)?.regions ?? [], row.status === "ready")),
         ...(canary && { canary }),
         ...(row.port === null ? {} : { port: row.port }),
       };
@@ -210,6 +228,15 @@ export class DesiredState {
       for (const { host, environmentId } of domains) if (environmentId === row.id) routes.set(host, others);
     }
     return routes;
+  }
+
+  /**
+   * Takes a deployment offline if missing regions prevent it from serving requests. A running deployment needs one of its
+   * regions. A stopped deployment needs all of them to start.
+   */
+  #regionState(planned: readonly string[], isRunning: boolean): Pick<EdgeRoute, "state" | "reason"> {
+    const missing = missingRegionsOf(this.#parts.regions, planned).length;
+    return missing === 0 || (isRunning && missing < planned.length) ? {} : REGION_MISSING;
   }
 }
 
@@ -248,13 +275,13 @@ function stateOf(row: {
   readonly dueAt: number | null;
   readonly isStopped: number;
   readonly replacingId: string | null;
-}): Pick<EdgeRoute, "state" | "reason"> {
+}): Pick<EdgeRoute, "state" | "reason"> | undefined {
   if (row.dueAt !== null) {
     const day = new Date(row.dueAt).toISOString().slice(0, "yyyy-mm-dd".length);
     return { state: "offline", reason: `The project is scheduled for deletion on ${day}.` };
   }
   if (row.isStopped === 1) return { state: "offline", reason: "The environment has been stopped." };
-  return row.replacingId === null ? {} : { state: "held" };
+  return row.replacingId === null ? undefined : { state: "held" };
 }
 
 /** Decrypts the variables that a deployment was started with. */

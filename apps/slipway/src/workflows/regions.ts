@@ -1,12 +1,18 @@
+import { TerminalError } from "@holdfast/sdk";
+
 import type { Region } from "../model/interfaces/region.ts";
 import type { Plan } from "../model/plan.ts";
 import type { Machine } from "./machine.ts";
 
+/** @throws TerminalError "no_region". A retry cannot help, because the regions change only when Slipway restarts. */
 export function regionNamed(regions: readonly Region[], name: string): Region {
   const region = regions.find((each) => each.name === name);
   if (region !== undefined) return region;
   const names = regions.map((each) => each.name).join(", ");
-  throw new Error(`Unknown region "${name}". Available regions: ${names}.`);
+  throw new TerminalError(`Unknown region "${name}". Available regions: ${names}.`, {
+    code: "no_region",
+    status: 422,
+  });
 }
 
 /** Whether a running deployment has to scale up before it takes over from the live one. */

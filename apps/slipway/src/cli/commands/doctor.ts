@@ -8,7 +8,7 @@ import type { Command } from "commander";
 
 import { buildahVersion, describeBuildah } from "../../builders/dockerfile/buildah-version.ts";
 import { reasonOf } from "../../model/error-reason.ts";
-import { missingRegionText } from "../../model/missing-region-text.ts";
+import { missingRegionText } from "../../model/missing-regions.ts";
 import { listen } from "../../network/listen.ts";
 import { readConfig, type Config, type GivenSettings } from "../../platform/config.ts";
 import { isAlive, readRunFacts } from "../../platform/data-lock.ts";

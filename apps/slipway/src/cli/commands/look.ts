@@ -123,7 +123,7 @@ async function showAll(context: CommandContext): Promise<void> {
 
 function stateOf(
   { deletion }: ProjectView,
-  { live, isStopped, awaited, instances, held, notes }: ProjectView["environments"][number],
+  { live, isStopped, awaited, instances, held, missingRegions }: ProjectView["environments"][number],
   now: number,
 ): string {
   if (deletion !== undefined) return `deletion due ${formatWhen(deletion.dueAt, now)}`;
@@ -131,8 +131,8 @@ function stateOf(
   if (isStopped) return "stopped";
   if (awaited !== undefined) return "requests waiting";
   if (instances.trouble !== undefined) return troubleWords(instances.trouble);
-  // An idle preview has no instances and no notes.
-  if (instances.healthy === 0 && (instances.all > 0 || notes !== undefined)) return "not responding";
+  // Having no instances is normal for an idle preview, unless a missing region prevents it from starting.
+  if (instances.healthy === 0 && (instances.all > 0 || missingRegions !== undefined)) return "not responding";
   return held === undefined ? "live" : "live, rolled back";
 }
 
