@@ -17,6 +17,8 @@ const NAME = "doctor";
 export interface Finding {
   readonly subject: string;
   readonly isFine: boolean;
+  /** Set if the command lacks the settings for this check. A skipped check does not affect the exit code. */
+  readonly isSkipped?: true;
   readonly text: string;
 }
 

@@ -11,7 +11,7 @@ import { reasonOf } from "../../model/error-reason.ts";
 import { missingRegionText } from "../../model/missing-regions.ts";
 import { listen } from "../../network/listen.ts";
 import { readConfig, type Config, type GivenSettings } from "../../platform/config.ts";
-import { isAlive, readRunFacts } from "../../platform/data-lock.ts";
+import { isAlive, readRunFacts, type RunFacts } from "../../platform/data-lock.ts";
 import type { Finding } from "../../platform/examine-connectors.ts";
 import { findRows } from "../../platform/rows/whereabouts.ts";
 import { reportBackups } from "../../text/backup-report.ts";
@@ -50,11 +50,14 @@ export function addDoctor(program: Command, run: Runner): void {
       run(async (context) => {
         const findings = await examine(context);
         const { green, red } = context.caller.terminal.style;
+        const markOf = ({ isFine, isSkipped }: Finding): string => {
+          if (isSkipped === true) return "-";
+          return isFine ? green("✓") : red("✗");
+        };
         context.answer(findings, () =>
           findings
             .map(
-              ({ subject, isFine, text }) =>
-                `${isFine ? green("✓") : red("✗")} ${(LABELS[subject] ?? subject).padEnd(13)} ${text}`,
+              (each) => `${markOf(each)} ${(LABELS[each.subject] ?? each.subject).padEnd(13)} ${each.text}`,
             )
             .join("\n"),
         );
@@ -86,10 +89,14 @@ async function examine(context: CommandContext): Promise<readonly Finding[]> {
     ...(isRunning ? await findRegionProblems(context, dataDirectory) : []),
     ...(await findBackups(dataDirectory)),
     isRunning
-      ? { subject: "Slipway", isFine: true, text: `running as process ${run.pid} at ${run.control}` }
+      ? { subject: "Slipway", isFine: true, text: describeProcess(run) }
       : { subject: "Slipway", isFine: true, text: `not running on ${dataDirectory}` },
     ...(isRunning ? [] : [await visitors(), await freePort("commands", controlPort)]),
   ];
+}
+
+function describeProcess({ pid, control }: RunFacts): string {
+  return control === undefined ? `starting as process ${pid}` : `running as process ${pid} at ${control}`;
 }
 
 /**
@@ -102,21 +109,23 @@ async function findDatabase(config: Config, isRunning: boolean): Promise<readonl
   if (config.database === undefined && rows.kind !== "mysql") return [];
   if (config.database === undefined && rows.kind === "mysql" && isRunning)
     return [
-      { subject, isFine: true, text: `${rows.address} was not checked, because --database is not set` },
+      {
+        subject,
+        isFine: true,
+        isSkipped: true,
+        text: `${rows.address} was not checked, because --database is not set`,
+      },
     ];
   const { examineRows } = await import("../../platform/rows/examine-rows.ts");
   return [{ subject, ...(await examineRows(config, isRunning)) }];
 }
 
 /** Only the running server knows whether the edge replicas have its routes, and which regions it lacks. */
-async function findRegionProblems(
-  { caller, options }: CommandContext,
-  data: string,
-): Promise<readonly Finding[]> {
+async function findRegionProblems({ caller }: CommandContext, data: string): Promise<readonly Finding[]> {
   try {
-    // All findings describe the server on this data directory, even if --url or SLIPWAY_URL names another one.
-    const access = options.token === undefined ? {} : { token: options.token };
-    const { client } = findSlipway({ data, ...access }, caller.environment, caller.folder);
+    // All findings describe the server on this data directory, so use that server's own URL and token. The user's URL and
+    // token may belong to another server.
+    const { client } = findSlipway({ data }, {}, caller.folder);
     const lagging = (await client.machine()).regions.flatMap(({ name, edge }) =>
       edge?.problem === undefined ? [] : { subject: `routes ${name}`, isFine: false, text: edge.problem },
     );
@@ -131,7 +140,7 @@ async function findRegionProblems(
       );
     return [...lagging, ...unserved];
   } catch (error) {
-    return [{ subject: "routes", isFine: true, text: `not checked: ${reasonOf(error)}` }];
+    return [{ subject: "regions", isFine: false, text: `not checked: ${reasonOf(error)}` }];
   }
 }
 
