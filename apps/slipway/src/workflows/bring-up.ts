@@ -7,6 +7,7 @@ import { earlierStarts, noteStart, suspendStart } from "../database/requests.ts"
 import { hasReleased, transition } from "../database/transition.ts";
 import { RUNNING } from "../model/deployment-status.ts";
 import { reasonOf } from "../model/error-reason.ts";
+import { isHealthyStatus } from "../model/healthy-status.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { Address, Region } from "../model/interfaces/region.ts";
 import { clusterTermsOf, ownCommand, parsePlan, termsOf, type Plan } from "../model/plan.ts";
@@ -33,8 +34,6 @@ export const UNPACK_RETRY: RetryOptions = { attempts: PULL_ATTEMPTS_MAX, max: "1
  * unavailable database.
  */
 const VISIT_MS = 60_000;
-const STATUS_CLIENT_ERROR = 400;
-const STATUS_SERVER_ERROR = 500;
 
 interface Facts {
   readonly plan: Plan;
@@ -359,10 +358,9 @@ function visit(
           return response.status;
         };
         const status = await statusOf("/");
-        if (status < STATUS_SERVER_ERROR) return status;
+        if (isHealthyStatus(status, undefined)) return status;
         const healthStatus = health === undefined ? undefined : await statusOf(health);
-        // As in the health check, a configured path must respond with a status below 400.
-        if (healthStatus !== undefined && healthStatus < STATUS_CLIENT_ERROR) {
+        if (healthStatus !== undefined && isHealthyStatus(healthStatus, health)) {
           fallback = [
             `GET / returned ${status}. The deployment continues because its health check at ${health} succeeded.`,
           ];

@@ -4,6 +4,8 @@ import { TerminalError } from "@holdfast/sdk";
 
 import type { Reader } from "../database/database.ts";
 import type { InstanceProblem } from "../model/canary.ts";
+import { reasonOf } from "../model/error-reason.ts";
+import { isHealthyStatus } from "../model/healthy-status.ts";
 import type { Instance } from "../model/interfaces/region.ts";
 import { parsePlan, type Plan } from "../model/plan.ts";
 import type { Machine } from "./machine.ts";
@@ -15,8 +17,6 @@ const STABLE_MS = 10_000;
 export const RECHECK_MS = 1_000;
 /** The timeout of the last request before the switch. */
 const RESPONSE_MS = 30_000;
-const STATUS_CLIENT_ERROR = 400;
-const STATUS_SERVER_ERROR = 500;
 
 /** Returns the reason why a canary must not advance or go live. Returns undefined if it is healthy or already live. */
 export async function instanceProblem(
@@ -84,14 +84,20 @@ async function requireResponse(machine: Machine, claim: Claim, cancelled: AbortS
   const plan = parsePlan(row.plan);
   if (plan === undefined || row.liveAt !== null) return;
   const { health } = plan.settings;
-  const [path, tooHigh] = health === undefined ? ["/", STATUS_SERVER_ERROR] : [health, STATUS_CLIENT_ERROR];
+  const path = health ?? "/";
   const failureIn = async (region: string, signal: AbortSignal): Promise<string | undefined> => {
-    const limit = AbortSignal.any([signal, AbortSignal.timeout(RESPONSE_MS)]);
-    const response = instancesIn(machine, region, deployment).some(({ status }) => status === "healthy")
-      ? await edge.visit(`${row.label}.${baseDomain}`, limit, deployment, path, region).catch(() => undefined)
-      : undefined;
-    if (response !== undefined && response.status < tooHigh) return undefined;
-    return `The canary ${response === undefined ? "did not respond to" : `returned ${response.status} for`} GET ${path} in ${region}`;
+    if (!instancesIn(machine, region, deployment).some(({ status }) => status === "healthy"))
+      return `The canary has no healthy instance in ${region}${causeIn(machine, region)}`;
+    const timeout = AbortSignal.timeout(RESPONSE_MS);
+    try {
+      const limit = AbortSignal.any([signal, timeout]);
+      const { status } = await edge.visit(`${row.label}.${baseDomain}`, limit, deployment, path, region);
+      if (isHealthyStatus(status, health)) return undefined;
+      return `The canary returned ${status} for GET ${path} in ${region}`;
+    } catch (error) {
+      const reason = timeout.aborted ? "the request timed out" : reasonOf(error);
+      return `GET ${path} to the canary in ${region} got no response${causeIn(machine, region, reason)}`;
+    }
   };
   const deadline = clock.now() + STABLE_MS;
   await whileFirst(machine, claim, cancelled, (signal) =>
@@ -109,6 +115,12 @@ async function requireResponse(machine: Machine, claim: Claim, cancelled: AbortS
   );
 }
 
+/** Returns the cause of a failed request in parentheses. A problem with the region takes precedence over `reason`. */
+function causeIn({ regions }: Machine, name: string, reason?: string): string {
+  const cause = regions.find((region) => region.name === name)?.edge?.status().problem ?? reason;
+  return cause === undefined ? "" : ` (${cause})`;
+}
+
 /** Returns true if the canary is healthy or already live. Waits up to `STABLE_MS` for an instance that has just restarted. */
 async function becomesHealthy(machine: Machine, claim: Claim, cancelled: AbortSignal): Promise<boolean> {
   const { database, clock } = machine;
@@ -117,10 +129,11 @@ async function becomesHealthy(machine: Machine, claim: Claim, cancelled: AbortSi
   if ((await check()) === undefined) return true;
   const deadline = clock.now() + STABLE_MS;
   await whileFirst(machine, claim, cancelled, (signal) =>
-    until(machine, signal, async () => ({
-      isMet: (await check())?.isFatal !== false || clock.now() >= deadline,
-      recheckAt: clock.now() + RECHECK_MS,
-    })),
+    until(machine, signal, async () => {
+      const problem = await check();
+      const canRecover = problem !== undefined && !problem.isFatal && clock.now() < deadline;
+      return { isMet: !canRecover, recheckAt: clock.now() + RECHECK_MS };
+    }),
   );
   return (await check()) === undefined;
 }

@@ -316,6 +316,20 @@ describe("a canary with unhealthy instances", () => {
           assert.match((await promotion).message, new RegExp(`returned 500 for GET / in ${region}`));
       });
 
+  for (const [name, problem, cause] of [
+    ["the error of its last request", undefined, "connection refused"],
+    ["why its region is unreachable", "no edge replica responds", "no edge replica responds"],
+  ])
+    it(`reports ${name}`, async () => {
+      await using test = await open();
+      const { world, own, next, fra } = test;
+      world.machine.edge.visit = () => Promise.reject(new Error("connection refused"));
+      fra.edge = { status: () => ({ problem }), publish: () => undefined };
+      const promotion = own.canaries.act("promote", next, ADA).catch((error) => error);
+      await world.advance("20s");
+      assert.match((await promotion).message, new RegExp(`in fra got no response \\(${cause}\\)`));
+    });
+
   it("goes live if its last request succeeds on a retry", async () => {
     await using test = await open();
     const { world, own, next, live } = test;

@@ -1,6 +1,7 @@
 import { request } from "node:http";
 import { connect } from "node:tls";
 
+import { isHealthyStatus } from "../../model/healthy-status.ts";
 import type { Address } from "../../model/interfaces/region.ts";
 import { HEADERS_BYTES_MAX } from "../../network/headers-limit.ts";
 import {
@@ -56,7 +57,6 @@ export async function probe(
   { port, host: hostHeader, path, protocol, isStarting }: ProbeTarget,
   hosts: readonly string[] = LOOPBACKS,
 ): Promise<ProbeResult> {
-  const tooHigh = path === undefined ? STATUS_SERVER_ERROR : STATUS_CLIENT_ERROR;
   let result: ProbeResult = { kind: "absent" };
   for (const host of hosts) {
     const address = protocol === undefined ? { host, port } : { host, port, protocol };
@@ -66,7 +66,7 @@ export async function probe(
         kind: "unhealthy",
         reason: `it requires TLS on port ${port}. Slipway terminates TLS at the edge proxy, so the application must serve plain HTTP`,
       };
-    if (typeof status === "number" && status >= STATUS_OK && status < tooHigh) {
+    if (typeof status === "number" && status >= STATUS_OK && isHealthyStatus(status, path)) {
       return { kind: "healthy", address };
     }
     if (typeof status === "number") {
