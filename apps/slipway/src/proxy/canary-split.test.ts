@@ -221,6 +221,16 @@ describe("a route with a canary", () => {
       assert.equal(sum("serverErrors", sumByInterval(samples, Infinity)), 0);
     });
 
+  it("counts an application's status 499 as a client error, not as a disconnect", async () => {
+    await serve("fra", LIVE);
+    await serve("fra", CANARY, (_, response) => response.writeHead(499).end());
+    route({ fra: 100 });
+    assert.equal((await get()).status, 499);
+    const samples = harness.edge.takeSamples();
+    const sum = (key) => samples.reduce((total, each) => total + (each[key] ?? 0), 0);
+    assert.deepEqual([sum("clientErrors"), sum("abandoned")], [1, 0]);
+  });
+
   it("does not repeat a POST request that the canary dropped", async () => {
     await serve("fra", LIVE);
     await serve("fra", CANARY, ({ socket }) => socket.destroy());

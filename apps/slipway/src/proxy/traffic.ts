@@ -12,8 +12,13 @@ const WAITING_MAX = 50_000;
 const TAKEN_MAX = 1_000;
 /** The status with which a fallback to the live version is counted against the canary. */
 const UNAVAILABLE = 503;
-/** The status with which a request is counted if the client disconnects while it waits for the response. */
-export const CLIENT_CLOSED = 499;
+/**
+ * Replaces the status if the client disconnects while it waits for the response. This is not an HTTP status, so that no
+ * response of an application can be mistaken for a disconnect.
+ */
+export const CLIENT_CLOSED = -1;
+/** The status with which a disconnect is counted. */
+const CLIENT_CLOSED_STATUS = 499;
 const SERVER_ERROR = 500;
 
 /** The state of a request that has not been counted yet. */
@@ -51,9 +56,13 @@ export class Traffic {
     }
   }
 
-  /** Counts a request with an HTTP status. Only the first call for a request has an effect. Allocates once per sample. */
-  count(request: Measured, status: number): void {
-    const isAbandoned = status === CLIENT_CLOSED && request.inFlightAt !== undefined;
+  /**
+   * Counts a request with an HTTP status or `CLIENT_CLOSED`. Only the first call for a request has an effect. Allocates once
+   * per sample.
+   */
+  count(request: Measured, outcome: number): void {
+    const isAbandoned = outcome === CLIENT_CLOSED && request.inFlightAt !== undefined;
+    const status = outcome === CLIENT_CLOSED ? CLIENT_CLOSED_STATUS : outcome;
     request.status ||= status;
     request.countedFor ??= request.environment;
     this.#moveInFlight(request, undefined);
@@ -68,8 +77,9 @@ export class Traffic {
    */
   countCancelled(request: Measured, status: number): void {
     const { environment, canary } = request;
+    if (environment === undefined) return;
     this.count(request, status);
-    if (environment === undefined || canary === undefined) return;
+    if (canary === undefined) return;
     const sample = this.#sampleOf(environment, canary, false);
     sample.cancelled = (sample.cancelled ?? 0) + 1;
   }
