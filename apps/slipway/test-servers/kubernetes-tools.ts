@@ -22,7 +22,7 @@ export interface HelmOptions {
   /** The chart's values. */
   readonly values?: object;
   /** The cluster to connect to. Without one, only offline commands such as `template` work. */
-  readonly cluster?: KubernetesCluster;
+  readonly cluster?: Pick<KubernetesCluster, "folder" | "kubeconfig">;
 }
 
 /** Runs Helm and resolves with its output. Helm never reads the user's kubeconfig. */

@@ -1,7 +1,9 @@
 // Renders the Helm chart without a cluster.
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 
@@ -20,6 +22,36 @@ async function render(values = {}) {
   const text = await helm(words, { values: { image: "registry.example/slipway:1", ...values } });
   const objects = parseAllDocuments(text).map((document) => document.toJS());
   return Object.fromEntries(objects.map((object) => [`${object.kind}/${object.metadata.name}`, object]));
+}
+
+/** Starts a read-only API server that supports the kinds of `objects`. It contains only the ConfigMaps among them. */
+async function apiServerFor(objects) {
+  const responses = new Map([["/version", { major: "1", minor: "34", gitVersion: "v1.34.0" }]]);
+  const groups = [];
+  for (const [groupVersion, members] of Map.groupBy(objects, ({ apiVersion }) => apiVersion)) {
+    const resources = [...new Set(members.map(({ kind }) => kind))].map((kind) => ({
+      kind,
+      name: `${kind.toLowerCase()}s`,
+      namespaced: kind !== "Namespace",
+      verbs: ["get"],
+    }));
+    const [name, version] = groupVersion.split("/");
+    if (version !== undefined) groups.push({ name, versions: [{ groupVersion, version }] });
+    responses.set(`/${version === undefined ? "api" : "apis"}/${groupVersion}`, { groupVersion, resources });
+  }
+  responses.set("/api", { versions: ["v1"] }).set("/apis", { groups });
+  for (const object of objects.filter(({ kind }) => kind === "ConfigMap"))
+    responses.set(
+      `/api/v1/namespaces/${object.metadata.namespace}/configmaps/${object.metadata.name}`,
+      object,
+    );
+  const server = createServer((request, response) => {
+    const body = responses.get(request.url.split("?")[0]);
+    response.writeHead(body === undefined ? 404 : 200, { "content-type": "application/json" });
+    response.end(JSON.stringify(body));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return server;
 }
 
 describe("the Helm chart", { skip: toolMissing("helm") }, () => {
@@ -70,6 +102,7 @@ describe("the Helm chart", { skip: toolMissing("helm") }, () => {
   it("installs only the edge and the permissions in a remote cluster", async () => {
     const objects = await render({ server: { enabled: false }, region: { name: "us" } });
     assert.deepEqual(Object.keys(objects).toSorted(), [
+      "ConfigMap/slipway-installed-region",
       "Deployment/slipway-edge-us",
       "Namespace/apps",
       "PodDisruptionBudget/slipway-edge-us",
@@ -94,6 +127,31 @@ describe("the Helm chart", { skip: toolMissing("helm") }, () => {
       ["application/grpc", "kubernetes.io/h2c"],
       [undefined, undefined],
     ]);
+  });
+
+  it("detects a changed region in an upgrade, regardless of the service account and the Role", async () => {
+    await using server = await apiServerFor(Object.values(await render()));
+    using folder = new TemporaryDirectory();
+    const cluster = { folder: folder.path, kubeconfig: folder.file("kubeconfig") };
+    const kubeconfig = {
+      clusters: [{ name: "test", cluster: { server: `http://127.0.0.1:${server.address().port}` } }],
+      contexts: [{ name: "test", context: { cluster: "test" } }],
+      "current-context": "test",
+    };
+    writeFileSync(cluster.kubeconfig, JSON.stringify(kubeconfig));
+    const words = ["template", "slipway", CHART, "--namespace=slipway", "--is-upgrade", "--dry-run=server"];
+    const upgrade = (values) =>
+      helm([...words, "--disable-openapi-validation"], {
+        cluster,
+        values: { image: "slipway:2", ...values },
+      });
+    await upgrade({});
+    for (const region of [{ name: "eu" }, { namespace: "other" }])
+      await assert.rejects(
+        upgrade({ region, serviceAccount: { name: "another" } }),
+        /Restore the name "here" and the namespace "apps"/,
+      );
+    await upgrade({ region: { name: "eu", allowChange: true } });
   });
 
   it("rejects misspelled and inconsistent values", async () => {

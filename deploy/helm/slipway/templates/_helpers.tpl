@@ -8,6 +8,10 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{ .Values.serviceAccount.name | default .Release.Name }}
 {{- end }}
 
+{{- define "slipway.regionRecord" -}}
+{{ .Release.Name }}-installed-region
+{{- end }}
+
 {{- /* Several regions can share a namespace, so the names of the edge's objects include the region. */}}
 {{- define "slipway.edge" -}}
 slipway-edge-{{ .Values.region.name }}

@@ -19,9 +19,10 @@
 {{- fail "Set `edge.trustProxies` to the addresses of your ingress controller. Otherwise applications cannot see their clients' addresses." }}
 {{- end }}
 {{- end }}
-{{- /* Without a cluster, every lookup is empty. The service account shows that the lookups work. */}}
-{{- if and .Release.IsUpgrade (not .Values.region.allowChange) (lookup "v1" "ServiceAccount" .Release.Namespace (include "slipway.account" .)) }}
-{{- if not (lookup "rbac.authorization.k8s.io/v1" "Role" .Values.region.namespace (printf "slipway-region-%s" .Values.region.name)) }}
-{{- fail "This upgrade changes `region.name` or `region.namespace`, which takes the region's applications offline. Restore the earlier values, or set `region.allowChange` to true." }}
+{{- /* The lookup is empty without a cluster, and before the first installation. */}}
+{{- $installed := (lookup "v1" "ConfigMap" .Release.Namespace (include "slipway.regionRecord" .)).data }}
+{{- if and $installed .Release.IsUpgrade (not .Values.region.allowChange) }}
+{{- if or (ne $installed.name .Values.region.name) (ne $installed.namespace .Values.region.namespace) }}
+{{- fail (printf "This upgrade changes `region.name` or `region.namespace`, which takes the region's applications offline. Restore the name %q and the namespace %q, or set `region.allowChange` to true." $installed.name $installed.namespace) }}
 {{- end }}
 {{- end }}
