@@ -169,7 +169,7 @@ export class Environments {
   }
 
   /** Wakes a stopped live deployment because a request has arrived. Concurrent requests start it only once. */
-  async wakeForVisitor(deployment: string): Promise<void> {
+  async wakeForRequest(deployment: string): Promise<void> {
     const { database, engine, services } = this.#core;
     const row = await database.read
       .selectFrom("deployment")

@@ -100,7 +100,7 @@ export class Platform extends Operations {
     });
     core.edge.onWanted((_, deployment) => {
       this.environments
-        .wakeForVisitor(deployment)
+        .wakeForRequest(deployment)
         .catch((error: unknown) =>
           onWarning(`Could not start a version for an incoming request: ${String(error)}`),
         );

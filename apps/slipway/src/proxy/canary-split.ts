@@ -1,6 +1,6 @@
 import type { EdgeCanary } from "../model/interfaces/edge.ts";
 import type { Target } from "./snapshot.ts";
-import { cookieAttributes, type TargetChoice, type Visitor } from "./target-choice.ts";
+import { cookieAttributes, type TargetChoice, type ClientIdentity } from "./target-choice.ts";
 import type { Measured, Traffic } from "./traffic.ts";
 
 /** The number of positions per percentage point. A client is in the canary's share if its position is below the share. */
@@ -30,7 +30,7 @@ export interface SplitRoute {
  */
 export class CanarySplit {
   readonly #request: Measured;
-  readonly #visitor: Visitor;
+  readonly #client: ClientIdentity;
   readonly #choice: TargetChoice;
   readonly #traffic: Traffic;
   /** The position of a client without a cookie. It stays the same for all attempts of the request. */
@@ -41,9 +41,9 @@ export class CanarySplit {
   #isFallbackCounted = false;
   #newCookie: string | undefined;
 
-  constructor(request: Measured, visitor: Visitor, choice: TargetChoice, traffic: Traffic) {
+  constructor(request: Measured, client: ClientIdentity, choice: TargetChoice, traffic: Traffic) {
     this.#request = request;
-    this.#visitor = visitor;
+    this.#client = client;
     this.#choice = choice;
     this.#traffic = traffic;
   }
@@ -95,7 +95,7 @@ export class CanarySplit {
     liveRegion: string | undefined,
     silent: ReadonlySet<string>,
   ): { readonly position: number; readonly region: string } {
-    const cookie = isPerRequest ? null : COOKIE.exec(this.#visitor.cookie ?? "");
+    const cookie = isPerRequest ? null : COOKIE.exec(this.#client.cookie ?? "");
     const [, , digits, known = ""] = cookie?.[1] === canary.deployment ? cookie : [];
     const position = digits === undefined ? this.#position : Number(digits);
     // A region in which neither version has an instance is down or out of reach. That is not the canary's failure.
@@ -115,7 +115,7 @@ export class CanarySplit {
     isPerRequest: boolean,
     silent: ReadonlySet<string>,
   ): string | undefined {
-    if (!isPerRequest) return this.#choice.choose(targets, this.#visitor, silent, false)?.region;
+    if (!isPerRequest) return this.#choice.choose(targets, this.#client, silent, false)?.region;
     // Do not use the least busy instance. The canary relieves the live instances of its region, so that region would attract
     // the traffic of the other regions.
     const usable = this.#choice.usable(targets, silent);

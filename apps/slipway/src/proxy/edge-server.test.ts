@@ -8,8 +8,8 @@ import { freePort, until } from "@holdfast/testkit";
 import { fetchPage } from "../testing/slipway-process.ts";
 import { EdgeServer } from "./edge-server.ts";
 import { FRONT_DEFAULTS } from "./front.ts";
+import { PublicServer } from "./public-server.ts";
 import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
-import { VisitorServer } from "./visitor-server.ts";
 
 describe("the edge proxy", () => {
   let harness: EdgeHarness;
@@ -357,7 +357,7 @@ describe("the edge proxy", () => {
   });
 
   it("can listen on the same port with different settings", async () => {
-    const server = new VisitorServer();
+    const server = new PublicServer();
     const { port: first } = await server.listen({ ...FRONT_DEFAULTS, port: await freePort() });
     const settings = { ...FRONT_DEFAULTS, port: first, tlsPort: 0 };
     const ports = await server.listen(settings);

@@ -8,8 +8,8 @@ import { checkGrpcHealth } from "../network/http2-question.ts";
 import type { Certificate } from "./certificate.ts";
 import { VISIT_HEADER } from "./forwarded-headers.ts";
 import { FRONT_DEFAULTS, type Front, type FrontSettings } from "./front.ts";
+import { PublicServer } from "./public-server.ts";
 import { targetsOf, type RegionView, type Snapshot } from "./snapshot.ts";
-import { VisitorServer } from "./visitor-server.ts";
 
 /** The timeout for the `Front` to receive an ACME challenge response. */
 const CHALLENGE_MS_MAX = 10_000;
@@ -37,7 +37,7 @@ export class EdgeServer implements Edge {
 
   constructor(
     regions: readonly RegionView[],
-    front: Front = new VisitorServer(),
+    front: Front = new PublicServer(),
     settings: Partial<FrontSettings> = {},
   ) {
     this.#settings = { ...FRONT_DEFAULTS, ...settings };

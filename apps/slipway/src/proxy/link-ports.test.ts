@@ -6,7 +6,7 @@ import { it } from "node:test";
 import { freePort, until } from "@holdfast/testkit";
 
 import { listen } from "../network/listen.ts";
-import { VisitorServer } from "./visitor-server.ts";
+import { PublicServer } from "./public-server.ts";
 
 it("an application is reachable on its own port under any host name, while the port is assigned to it", async (t) => {
   const application = createServer((request, response) => response.end(`asked for ${request.headers.host}`));
@@ -14,7 +14,7 @@ it("an application is reachable on its own port under any host name, while the p
   const blocker = createServer();
   const port = await freePort();
   await listen(blocker, port, "127.0.0.1");
-  const edge = new VisitorServer();
+  const edge = new PublicServer();
   t.after(async () => {
     application.close();
     await edge.close();

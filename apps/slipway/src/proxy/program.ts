@@ -13,7 +13,7 @@ import { Server, type Socket } from "node:net";
 
 import { Lifeline } from "../processes/lifeline.ts";
 import { onMessage, sendMessage, type Order, type Report } from "./messages.ts";
-import { VisitorServer, type ListeningPort } from "./visitor-server.ts";
+import { PublicServer, type ListeningPort } from "./public-server.ts";
 
 /** The interval between traffic reports to Slipway, in milliseconds. */
 const REPORT_MS = 500;
@@ -41,7 +41,7 @@ process.on("uncaughtException", (error) =>
   complain(`The edge proxy recovered from an internal error: ${error.stack ?? error.message}`),
 );
 
-const front = new VisitorServer(complain);
+const front = new PublicServer(complain);
 
 /** The connection of the running Slipway. Other holders connect only briefly and would discard the samples. */
 let collector: Socket | undefined = undefined;

@@ -124,7 +124,7 @@ class Http2Exchange {
     passage.cut = () => this.#breakOff("its version was stopped");
     passage.abandon = (reason) => void (this.#state === "asking" && this.#fail(reason, true));
     // Run before the listener that counts a request without a status.
-    response.prependOnceListener("close", this.#onVisitorGone);
+    response.prependOnceListener("close", this.#onClientGone);
     // Do not apply the idle timeout to gRPC calls. A stream may be idle for days before its first message, and the client
     // sets its own deadline.
     if (!grpc.isGrpcCall(request)) outgoing.setTimeout(SILENCE_MS_MAX, () => this.#breakOff("silence"));
@@ -147,7 +147,7 @@ class Http2Exchange {
     });
   }
 
-  readonly #onVisitorGone = (): void => {
+  readonly #onClientGone = (): void => {
     const { onStatus } = this.#exchange;
     // At the deadline, the client's cancellation races with the instance's status. Both must count as the same error.
     if (performance.now() + DEADLINE_SLACK_MS >= this.#deadline)
@@ -308,7 +308,7 @@ class Http2Exchange {
   #giveUp(outcome: Outcome): void {
     const { response } = this.#exchange;
     this.#leaveInstance(outcome === UNSENT);
-    response.off("close", this.#onVisitorGone);
+    response.off("close", this.#onClientGone);
     this.#result.resolve(response.destroyed ? OVER : outcome);
   }
 

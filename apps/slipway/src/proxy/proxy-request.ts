@@ -93,14 +93,14 @@ export function proxyRequest(exchange: Exchange, { address }: Target, agent: Age
     const fail = (reason: string, isBrokenOff = false): void => {
       if (isAnswered) return; // The instance may close its side to decline the rest of the body.
       outgoing.destroy();
-      response.off("close", onVisitorGone);
+      response.off("close", onClientGone);
       resolve(response.destroyed ? { kind: "over" } : { kind: "failed", reason, isSent, isBrokenOff });
     };
-    const onVisitorGone = (): void => {
+    const onClientGone = (): void => {
       outgoing.destroy();
       resolve({ kind: "over" });
     };
-    response.once("close", onVisitorGone);
+    response.once("close", onClientGone);
     passage.abandon = (reason) => fail(reason, true);
     outgoing.on("error", (error) => fail(...causeOf(error))); // Not `once`: a failed request may emit more errors.
     outgoing.once("timeout", () => fail("silence"));

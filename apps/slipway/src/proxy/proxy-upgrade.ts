@@ -18,7 +18,7 @@ const FLUSH_MS_MAX = 10_000;
 
 export interface Upgrade {
   readonly request: IncomingMessage;
-  readonly visitor: Duplex;
+  readonly client: Duplex;
   /** Bytes that the client has already sent in the new protocol. */
   readonly head: Uint8Array;
   readonly origin: Origin;
@@ -35,7 +35,7 @@ export interface Upgrade {
  * instance has responded or the attempt has failed.
  */
 export function proxyUpgrade(upgrade: Upgrade, { address }: Target): Promise<Outcome> {
-  const { request, visitor, head, origin, additions, passage, onStatus, onStream } = upgrade;
+  const { request, client, head, origin, additions, passage, onStatus, onStream } = upgrade;
   const outgoing = httpRequest({
     host: address.host,
     port: address.port,
@@ -49,36 +49,36 @@ export function proxyUpgrade(upgrade: Upgrade, { address }: Target): Promise<Out
   passage.abandon = (reason) => outgoing.destroy(new Error(reason)); // `abandon` is not called once the response has started.
   return new Promise((resolve) => {
     let isSent = false;
-    const onVisitorGone = (): void => {
+    const onClientGone = (): void => {
       outgoing.destroy();
       resolve({ kind: "over" });
     };
-    visitor.once("close", onVisitorGone);
+    client.once("close", onClientGone);
     outgoing.once("timeout", () => outgoing.destroy(new Error("silence")));
     outgoing.once("upgrade", (answer, instance, instanceHead) => {
       onStatus(answer.statusCode ?? 0);
       instance.setTimeout(0);
-      visitor.off("close", onVisitorGone);
+      client.off("close", onClientGone);
       const protocol = ["Connection", "Upgrade", "Upgrade", answer.headers.upgrade ?? ""];
-      visitor.write(responseHead(answer, [...responseHeaders(answer, additions), ...protocol]));
+      client.write(responseHead(answer, [...responseHeaders(answer, additions), ...protocol]));
       instance.unshift(instanceHead);
-      visitor.unshift(head);
+      client.unshift(head);
       instance.on("error", () => undefined); // "close" follows.
-      onStream(join(visitor, instance, answer.headers.upgrade?.toLowerCase() === "websocket"));
+      onStream(join(client, instance, answer.headers.upgrade?.toLowerCase() === "websocket"));
       resolve({ kind: "over" });
     });
     outgoing.once("response", (answer) => {
       // The instance rejected the upgrade. Closing the connection marks the end of its response.
       outgoing.setTimeout(0);
       onStatus(answer.statusCode ?? 0);
-      visitor.write(responseHead(answer, [...responseHeaders(answer, additions), "Connection", "close"]));
-      answer.pipe(visitor);
-      answer.on("error", () => visitor.destroy());
-      letGo(visitor);
+      client.write(responseHead(answer, [...responseHeaders(answer, additions), "Connection", "close"]));
+      answer.pipe(client);
+      answer.on("error", () => client.destroy());
+      letGo(client);
       resolve({ kind: "over" });
     });
     outgoing.on("error", (error) => {
-      visitor.off("close", onVisitorGone);
+      client.off("close", onClientGone);
       const [reason, isBrokenOff] = causeOf(error);
       resolve({ kind: "failed", reason, isSent, isBrokenOff: isBrokenOff && reason !== "silence" });
     });
@@ -93,7 +93,7 @@ export function proxyUpgrade(upgrade: Upgrade, { address }: Target): Promise<Out
  * Relays data in both directions. When the edge proxy closes a WebSocket, each side receives a close frame as if from the
  * other side.
  */
-function join(visitor: Duplex, instance: Duplex, isWebSocket: boolean): CloseStream {
+function join(client: Duplex, instance: Duplex, isWebSocket: boolean): CloseStream {
   const direction = (from: Duplex, to: Duplex, farewell: () => Uint8Array): CloseStream => {
     const frames = isWebSocket ? new Frames() : undefined;
     const stop = relay(from, to, frames ?? BYTES);
@@ -103,15 +103,15 @@ function join(visitor: Duplex, instance: Duplex, isWebSocket: boolean): CloseStr
       if (frames?.isBetween === true && !frames.hasClosed && to.writable) to.write(farewell());
     };
   };
-  const down = direction(instance, visitor, () => closingFrame(RESTART, "client"));
-  const up = direction(visitor, instance, () => closingFrame(GOING_AWAY, "server"));
+  const down = direction(instance, client, () => closingFrame(RESTART, "client"));
+  const up = direction(client, instance, () => closingFrame(GOING_AWAY, "server"));
   return async (withinMs) => {
     // Close the direction toward the instance last. After receiving a close frame, the instance would drop the rest of any
     // frame that it is sending.
     const begin = performance.now();
     await down(withinMs);
     await up(Math.max(0, withinMs - (performance.now() - begin)));
-    for (const side of [visitor, instance]) hangUp(side);
+    for (const side of [client, instance]) hangUp(side);
   };
 }
 
@@ -124,17 +124,17 @@ function hangUp(side: Duplex): void {
 }
 
 /** Responds to an upgrade request with an edge proxy page and closes the connection. */
-export function refuseUpgrade(request: IncomingMessage, visitor: Duplex, page: EdgePage): void {
+export function refuseUpgrade(request: IncomingMessage, client: Duplex, page: EdgePage): void {
   const { type, body } = renderPage(page, request);
   const length = new TextEncoder().encode(body).length;
   const headers = Object.entries(pageHeaders(page, type))
     .map(([name, value]) => `${name}: ${value}\r\n`)
     .join("");
-  visitor.end(
+  client.end(
     `HTTP/1.1 ${page.status} ${STATUS_CODES[page.status] ?? ""}\r\n` +
       `${headers}Content-Length: ${length}\r\nConnection: close\r\n\r\n${body}`,
   );
-  letGo(visitor);
+  letGo(client);
 }
 
 /** Closes a connection after its last byte. Keeps reading, because a paused socket does not report that the peer has closed. */

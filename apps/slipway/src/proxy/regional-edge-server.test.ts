@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
+import { PublicServer } from "./public-server.ts";
 import { RegionalEdgeServer } from "./regional-edge-server.ts";
-import { VisitorServer } from "./visitor-server.ts";
 
 const { signal } = new AbortController();
 const regionWith = (name, edge) => ({
@@ -17,7 +17,7 @@ it("visits through a region whose replicas respond", async () => {
     regionWith("eu", { isResponsive: false }),
     regionWith("us", { isResponsive: true, visit }),
   ];
-  const edge = new RegionalEdgeServer(regions, new VisitorServer(), {});
+  const edge = new RegionalEdgeServer(regions, new PublicServer(), {});
   assert.equal((await edge.visit("shop", signal, "v1")).status, 204);
 });
 
@@ -30,7 +30,7 @@ it("holds no requests after a drain while any edge proxy still has a long reques
     staysOpen.push(options.staysOpen === true);
     now += durations.shift();
   };
-  const edge = new RegionalEdgeServer([regionWith("eu", { whenDrained })], new VisitorServer(), {});
+  const edge = new RegionalEdgeServer([regionWith("eu", { whenDrained })], new PublicServer(), {});
   await edge.whenDrained("v1", signal, { isLive: true });
   assert.deepEqual(staysOpen, [true, true, true, false]);
 });
@@ -39,7 +39,7 @@ it("adds up the traffic of all replicas", () => {
   const traffic = () => [5, 9].map((lastVisit) => ({ host: "shop", requests: 2, lastVisit }));
   const edge = new RegionalEdgeServer(
     [regionWith("eu", { traffic, lastVisit: () => 9 })],
-    new VisitorServer(),
+    new PublicServer(),
     {},
   );
   assert.deepEqual(

@@ -9,7 +9,7 @@ import type { Origin } from "./origin.ts";
 import * as pages from "./pages.ts";
 import { hasBody, type Outcome } from "./proxy-request.ts";
 import type { DeploymentTargets, Snapshot, Target } from "./snapshot.ts";
-import { cookieFor, TargetChoice, type Visitor } from "./target-choice.ts";
+import { cookieFor, TargetChoice, type ClientIdentity } from "./target-choice.ts";
 import type { Measured, Traffic } from "./traffic.ts";
 import { Turnstile } from "./turnstile.ts";
 import type { Passage, UnderWay } from "./under-way.ts";
@@ -120,7 +120,7 @@ export class Routing {
   /** Calls `attempt` until it succeeds. Returns an error page if no attempt can succeed. */
   async send(call: Call, attempt: (attempt: Attempt) => Promise<Outcome>): Promise<EdgePage | undefined> {
     const { host, origin, request } = call;
-    const visitor: Visitor = { cookie: request.headers.cookie, address: origin.address };
+    const client: ClientIdentity = { cookie: request.headers.cookie, address: origin.address };
     const silent = new Set<string>(); // Instances that received the request but did not respond.
     let arrived = performance.now();
     this.#track(call);
@@ -128,14 +128,14 @@ export class Routing {
     let droppedBy: string | undefined = undefined;
     let leave: (() => void) | undefined = undefined; // Releases the request's turnstile slot.
     for (let sent = 0; ;) {
-      const place = this.#placeOf(call, visitor, silent, arrived);
+      const place = this.#placeOf(call, client, silent, arrived);
       if (place.kind === "page" || (leave !== undefined && call.isGone())) {
         leave?.();
         return place.kind === "page" ? place.page : undefined;
       }
       const { deployment, targets, isPerRequest } = place;
       const isPaused = this.#underWay.isPaused(deployment, arrived);
-      const target = isPaused ? undefined : this.#choice.choose(targets, visitor, silent, isPerRequest);
+      const target = isPaused ? undefined : this.#choice.choose(targets, client, silent, isPerRequest);
       if (target === undefined) {
         leave?.();
         if (place.isAsleep) this.#want(host, deployment);
@@ -157,7 +157,7 @@ export class Routing {
         leave = await this.#turnstile.enter(deployment, arrived);
         continue; // The route may have changed in the meantime.
       }
-      const additions = additionsOf(call, place, target, visitor);
+      const additions = additionsOf(call, place, target, client);
       const isRetryable = sent + 1 < SENT_MAX && mayRepeat(request);
       const passage = this.#underWay.begin(host, deployment, target.address, isRetryable);
       const outcome = await this.#tracked(call, { target, additions, passage, leave }, attempt);
@@ -211,7 +211,7 @@ export class Routing {
     return this.#pass !== undefined && visit.split(" ")[0] === this.#pass;
   }
 
-  #placeOf(call: Call, visitor: Visitor, silent: ReadonlySet<string>, arrived: number): Place {
+  #placeOf(call: Call, client: ClientIdentity, silent: ReadonlySet<string>, arrived: number): Place {
     const { host, visit } = call;
     const isOurs = this.#isOurs(call);
     const [, wanted, region] = isOurs ? visit.split(" ") : [];
@@ -227,7 +227,7 @@ export class Routing {
     if (deployment === "") return { kind: "page", page: this.#nothingAt(call) };
     const { targets = [], states, isBroken } = this.#deployments.get(deployment) ?? {};
     if (canary !== undefined && !isOurs) {
-      call.split ??= new CanarySplit(call, visitor, this.#choice, this.#traffic);
+      call.split ??= new CanarySplit(call, client, this.#choice, this.#traffic);
       const live = { deployment, targets: this.#openTargets(deployment, arrived) };
       const canaryTargets = this.#openTargets(canary.deployment, arrived);
       const { unchecked = [] } = this.#deployments.get(canary.deployment) ?? {};
@@ -299,14 +299,14 @@ function additionsOf(
   { origin, split }: Call,
   { deployment, targets, isPerRequest }: DeploymentPlace,
   target: Target,
-  visitor: Visitor,
+  client: ClientIdentity,
 ): Readonly<Record<string, string>> {
   const isSecure = origin.protocol === "https";
   const additions: Record<string, string> = {
     "X-Slipway-Deployment": deployment,
     "X-Slipway-Region": target.region,
   };
-  const instanceCookie = isPerRequest ? undefined : cookieFor(target, targets.length, visitor, isSecure);
+  const instanceCookie = isPerRequest ? undefined : cookieFor(target, targets.length, client, isSecure);
   const versionCookie = split?.cookie(isSecure);
   // Header names are case-insensitive, so the two keys produce two Set-Cookie headers.
   if (instanceCookie !== undefined) additions["Set-Cookie"] = instanceCookie;

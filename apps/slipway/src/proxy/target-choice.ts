@@ -13,7 +13,7 @@ const LEFT_OUT_MS_MAX = 8_000;
 /** The affinity cookie, which keeps a client on the same instance. */
 const COOKIE = /(?:^|;\s*)slipway=([^;]*)/;
 
-export interface Visitor {
+export interface ClientIdentity {
   readonly cookie: string | undefined;
   readonly address: string;
 }
@@ -38,17 +38,17 @@ export class TargetChoice {
    */
   choose(
     targets: readonly Target[],
-    visitor: Visitor,
+    client: ClientIdentity,
     silent: ReadonlySet<string>,
     isPerRequest: boolean,
   ): Target | undefined {
     const usable = this.usable(targets, silent);
     if (usable.length < 2) return usable[0];
     if (isPerRequest) return this.loads.leastBusy(usable, performance.now());
-    const id = COOKIE.exec(visitor.cookie ?? "")?.[1];
+    const id = COOKIE.exec(client.cookie ?? "")?.[1];
     const known = usable.find((target) => target.id === id);
     if (known !== undefined) return known;
-    const rank = (target: Target): string => hash("sha1", `${visitor.address} ${target.id}`);
+    const rank = (target: Target): string => hash("sha1", `${client.address} ${target.id}`);
     return usable.reduce((best, target) => (rank(target) > rank(best) ? target : best));
   }
 
@@ -84,7 +84,7 @@ export class TargetChoice {
 export function cookieFor(
   target: Target,
   count: number,
-  { cookie }: Visitor,
+  { cookie }: ClientIdentity,
   isSecure: boolean,
 ): string | undefined {
   if (count < 2 || COOKIE.exec(cookie ?? "")?.[1] === target.id) return undefined;

@@ -249,7 +249,7 @@ describe("an environment", () => {
     // Requests are not rejected. The next one restarts the preview.
     assert.equal(world.machine.edge.routes.get("shop-next.localhost")?.deployment, preview);
     const { environments } = world;
-    await Promise.all(Array.from({ length: 5 }, () => environments.wakeForVisitor(preview)));
+    await Promise.all(Array.from({ length: 5 }, () => environments.wakeForRequest(preview)));
     await world.advance("5s");
     assert.deepEqual(world.machine.regions[0].running, [live, preview]);
   });

@@ -66,7 +66,7 @@ export function defineEnvironment(machine: Machine) {
       for (let starts = 0; ; starts++) {
         const view = await ctx.run("look", () => look(machine, claim));
         if (!view.isUp || view.ending !== undefined) await replace(ctx, machine, claim, view);
-        const activation = await switchVisitors(ctx, machine, request).catch((error: unknown) =>
+        const activation = await switchTraffic(ctx, machine, request).catch((error: unknown) =>
           abandon(ctx, machine, claim, view, error),
         );
         if (activation.outcome !== "not running") {
@@ -160,7 +160,7 @@ async function isUnhealthyCanary(
   );
 }
 
-function switchVisitors(
+function switchTraffic(
   ctx: ObjectContext,
   machine: Machine,
   request: ActivationRequest,

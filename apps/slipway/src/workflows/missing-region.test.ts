@@ -34,7 +34,7 @@ describe("a deployment in a region that is no longer configured", () => {
 
       await renameFirstRegion(world, "fra");
       assert.equal(routes.get(PREVIEW).state, undefined);
-      await world.environments.wakeForVisitor(preview);
+      await world.environments.wakeForRequest(preview);
       await world.advance("5s");
       assert.equal(await world.statusOf(preview), "ready");
     });

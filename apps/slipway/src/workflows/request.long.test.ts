@@ -299,10 +299,10 @@ describe("requests and restarts", () => {
     const stuck = await world.begin();
     region.slow.add(stuck);
     await world.advance("1s");
-    await world.environments.wakeForVisitor(live);
+    await world.environments.wakeForRequest(live);
     for (const id of [await world.begin(), stuck]) region.broken.set(id, "it crashes");
     await world.advance("10s");
-    await world.environments.wakeForVisitor(live);
+    await world.environments.wakeForRequest(live);
     await world.advance("1s");
     await assertServes(world, live);
   });

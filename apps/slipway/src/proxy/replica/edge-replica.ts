@@ -15,7 +15,7 @@ import {
 import type { RoutesDocument } from "../../runtimes/kubernetes/edge/routes-document.ts";
 import { EdgeServer } from "../edge-server.ts";
 import type { FrontSettings } from "../front.ts";
-import { VisitorServer } from "../visitor-server.ts";
+import { PublicServer } from "../public-server.ts";
 import { createAdminServer, type AdminTarget } from "./admin-server.ts";
 import { ClusterView } from "./cluster-view.ts";
 import { whenIsolated } from "./isolation.ts";
@@ -50,7 +50,7 @@ export class EdgeReplica implements AdminTarget {
   readonly #closing = new AbortController();
   readonly #api: ClusterApi;
   readonly #view: ClusterView;
-  readonly #front: VisitorServer;
+  readonly #front: PublicServer;
   readonly #edge: EdgeServer;
   readonly #drains: RemoteDrains;
   readonly #outbox: SampleOutbox;
@@ -76,7 +76,7 @@ export class EdgeReplica implements AdminTarget {
       region: cluster.name,
       onRoutes: (routes, previous) => this.#route(routes, previous),
     });
-    this.#front = new VisitorServer(log, host);
+    this.#front = new PublicServer(log, host);
     this.#edge = new EdgeServer([this.#view], this.#front, { host, trustedProxies });
     this.#edge.onWanted((name, deployment) => this.#wanted.set(deployment, name));
     this.#drains = new RemoteDrains(this.#edge);

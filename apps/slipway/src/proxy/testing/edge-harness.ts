@@ -9,8 +9,8 @@ import type { Instance } from "../../model/interfaces/region.ts";
 import { addCounts, emptyCounts } from "../../model/traffic-counts.ts";
 import { EdgeServer } from "../edge-server.ts";
 import type { FrontSettings } from "../front.ts";
+import { PublicServer } from "../public-server.ts";
 import type { RegionView } from "../snapshot.ts";
-import { VisitorServer } from "../visitor-server.ts";
 
 export const HOST = "shop.localhost";
 /** How long the edge proxy holds a request before it gives up. */
@@ -69,7 +69,7 @@ export class EdgeHarness implements AsyncDisposable {
 
   private constructor(settings: Partial<FrontSettings>) {
     const all = { heldMsMax: HELD_MS, ...settings };
-    this.edge = new EdgeServer([this.fra, this.iad], new VisitorServer(), all);
+    this.edge = new EdgeServer([this.fra, this.iad], new PublicServer(), all);
   }
 
   static async open(settings: Partial<FrontSettings> = {}): Promise<EdgeHarness> {

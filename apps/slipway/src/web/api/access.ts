@@ -26,7 +26,7 @@ export interface AccessOptions {
   readonly isImagesOnly: boolean;
 }
 
-export interface Visitor {
+export interface Principal {
   /** The token's name, or "local". */
   readonly actor: string;
   readonly role: Role;
@@ -36,8 +36,8 @@ export interface Visitor {
   readonly isImagesOnly: boolean;
 }
 
-const LOCAL: Visitor = { actor: "local", role: "admin", scope: undefined, isImagesOnly: false };
-const NOBODY: Visitor = { actor: "nobody", role: "read", scope: [], isImagesOnly: true };
+const LOCAL: Principal = { actor: "local", role: "admin", scope: undefined, isImagesOnly: false };
+const NOBODY: Principal = { actor: "nobody", role: "read", scope: [], isImagesOnly: true };
 
 /** Authenticates and authorizes requests. */
 export class Access {
@@ -50,16 +50,16 @@ export class Access {
   }
 
   /** Returns the caller of a request. Throws if the caller lacks `role`. */
-  async require({ headers }: Request, port: number, role: Role | "none"): Promise<Visitor> {
+  async require({ headers }: Request, port: number, role: Role | "none"): Promise<Principal> {
     if (role === "none") {
       refuseForeignPages(headers, this.#options.needsToken ? undefined : port);
       return NOBODY;
     }
-    const visitor = await this.#identify(headers, port);
-    if (includesRole(visitor.role, role))
-      return this.#options.isImagesOnly ? { ...visitor, isImagesOnly: true } : visitor;
+    const principal = await this.#identify(headers, port);
+    if (includesRole(principal.role, role))
+      return this.#options.isImagesOnly ? { ...principal, isImagesOnly: true } : principal;
     const hint = `Ask an administrator for a token with the "${role}" role.`;
-    throw new ApiError(403, "role_missing", `"${visitor.actor}" has only the "${visitor.role}" role.`, {
+    throw new ApiError(403, "role_missing", `"${principal.actor}" has only the "${principal.role}" role.`, {
       hint,
     });
   }
@@ -86,12 +86,12 @@ export class Access {
     return cookie("", 0, false);
   }
 
-  async #identify(headers: Headers, port: number): Promise<Visitor> {
+  async #identify(headers: Headers, port: number): Promise<Principal> {
     refuseOtherProcess(headers);
     const token = tokenIn(headers.get("authorization") ?? "");
     if (token !== undefined) {
       if (token === this.#options.localToken) return LOCAL;
-      return this.#visitorOf(await this.#known(token));
+      return this.#principalOf(await this.#known(token));
     }
     refuseForeignPages(headers, this.#options.needsToken ? undefined : port);
     const session = await this.#session(headers.get("cookie") ?? "");
@@ -103,12 +103,12 @@ export class Access {
     });
   }
 
-  #visitorOf({ id, name, role, projects }: TokenView): Visitor {
+  #principalOf({ id, name, role, projects }: TokenView): Principal {
     const isImagesOnly = projects !== undefined && this.#options.limitsToImages;
     return { actor: name, role, tokenId: id, scope: projects, isImagesOnly };
   }
 
-  async #session(cookies: string): Promise<Visitor | undefined> {
+  async #session(cookies: string): Promise<Principal | undefined> {
     const value = cookies
       .split("; ")
       .find((each) => each.startsWith(`${COOKIE}=`))
@@ -118,7 +118,7 @@ export class Access {
       const text = this.#options.secrets.open(decodeURIComponent(value), SEALED_FOR);
       const { id, until } = JSON.parse(text) as { readonly id: string; readonly until: number };
       const token = until > Date.now() ? await this.#options.tokens.find({ id }) : undefined;
-      return token === undefined ? undefined : this.#visitorOf(token);
+      return token === undefined ? undefined : this.#principalOf(token);
     } catch {
       return undefined; // Treat a forged cookie, or one sealed with another key, as missing.
     }

@@ -7,7 +7,7 @@ import { DatabaseError } from "../../database/database-error.ts";
 import type { Role } from "../../model/roles.ts";
 import type { Scope } from "../../model/scope.ts";
 import { listenNear } from "../../network/listen.ts";
-import { Access, unknownToken, type Visitor } from "./access.ts";
+import { Access, unknownToken, type Principal } from "./access.ts";
 import { canaryRoutes } from "./canary-routes.ts";
 import { commandRoutes } from "./command-routes.ts";
 import { deploymentRoutes } from "./deployment-routes.ts";
@@ -42,7 +42,7 @@ export interface ApiOptions {
   /** Handles `git push` requests under /git/. */
   readonly git?: (request: Request, actor: string, scope: Scope) => Promise<Response>;
   /** Handles `docker push` and pull requests under /v2/. */
-  readonly registry?: (request: Request, admit: (role: Role) => Promise<Visitor>) => Promise<Response>;
+  readonly registry?: (request: Request, admit: (role: Role) => Promise<Principal>) => Promise<Response>;
   readonly onWarning: (message: string) => void;
   /**
    * The address to listen on. Setting it exposes the API, possibly through a local proxy, so every caller then needs a
@@ -89,7 +89,7 @@ export class ApiServer {
     for (const old of OLD_ROUTES) {
       app.on(old.method, old.path, (context) => {
         const { raw } = context.req;
-        const handle = (visitor: Visitor): Promise<object> => old.handle(product, visitor, raw);
+        const handle = (principal: Principal): Promise<object> => old.handle(product, principal, raw);
         return this.#withDatabase(raw, () => answerOld(this.#admit(context, old).then(handle)));
       });
     }
@@ -139,26 +139,26 @@ export class ApiServer {
   }
 
   /** Authenticates and authorizes a request. Every request with a token passes through here. */
-  async #admit({ req, env }: Exchange, { role, scope }: Pick<Route, "role" | "scope">): Promise<Visitor> {
-    const visitor = await this.#access.require(req.raw, this.#port, role);
-    const { tokenId } = visitor;
+  async #admit({ req, env }: Exchange, { role, scope }: Pick<Route, "role" | "scope">): Promise<Principal> {
+    const principal = await this.#access.require(req.raw, this.#port, role);
+    const { tokenId } = principal;
     const params: Readonly<Record<string, string>> = req.param();
     // Do not track a request that removes its own token. Its connection must stay open for the response.
     if (tokenId !== undefined && tokenId !== params["token"] && !this.#open.add(tokenId, env.outgoing))
       throw unknownToken();
-    await requireRouteScope(this.#options.product, visitor, scope, params);
-    return visitor;
+    await requireRouteScope(this.#options.product, principal, scope, params);
+    return principal;
   }
 
   async #answer(route: Route, context: Exchange): Promise<Response> {
     const { req } = context;
     const { headers, signal, body } = req.raw;
-    const visitor = await this.#admit(context, route);
+    const principal = await this.#admit(context, route);
     const input = await readInput(route, req.raw);
     const result = await route.handle({
       ...input,
       params: req.param(),
-      ...visitor,
+      ...principal,
       headers,
       signal,
       origin: new URL(req.url).origin,
@@ -173,7 +173,7 @@ export class ApiServer {
    * Authenticates and authorizes a registry request. Image pulls by regions bypass this method, so they do not need the
    * database.
    */
-  async #admitToRegistry(context: Exchange, role: Role): Promise<Visitor> {
+  async #admitToRegistry(context: Exchange, role: Role): Promise<Principal> {
     await this.#options.product.presence.require().catch((error: DatabaseError) => {
       throw new ApiError(503, error.code, error.reason);
     });
@@ -187,10 +187,10 @@ export class ApiServer {
   async #answerGit(context: Exchange): Promise<Response> {
     try {
       await this.#options.product.presence.require();
-      const visitor = await this.#admit(context, { role: "deploy", scope: "body" });
-      requireHostAccess(visitor);
+      const principal = await this.#admit(context, { role: "deploy", scope: "body" });
+      requireHostAccess(principal);
       return (
-        (await this.#options.git?.(context.req.raw, visitor.actor, visitor.scope)) ??
+        (await this.#options.git?.(context.req.raw, principal.actor, principal.scope)) ??
         new Response(null, { status: 404 })
       );
     } catch (error) {

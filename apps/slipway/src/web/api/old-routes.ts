@@ -7,7 +7,7 @@ import { UNDER_WAY } from "../../model/deployment-status.ts";
 import { describeFailure } from "../../model/failure.ts";
 import { RefusedError } from "../../operations/core.ts";
 import type { DeploymentView, EnvironmentView, ProjectView } from "../../operations/views.ts";
-import type { Visitor } from "./access.ts";
+import type { Principal } from "./access.ts";
 import { ApiError } from "./problem.ts";
 import type { Product } from "./product.ts";
 import { check, readJson } from "./read-input.ts";
@@ -38,7 +38,7 @@ export async function answerOld(result: Promise<object>): Promise<Response> {
   }
 }
 
-async function statusOf(product: Product, { scope }: Visitor): Promise<object> {
+async function statusOf(product: Product, { scope }: Principal): Promise<object> {
   const projects = await product.views.within(scope).projects();
   const deployments = await product.views.within(scope).deployments();
   const apps = projects.flatMap((project) =>
@@ -52,19 +52,19 @@ async function statusOf(product: Product, { scope }: Visitor): Promise<object> {
 }
 
 /** Responds once the deployment is live or has failed. */
-async function deploy(product: Product, visitor: Visitor, request: Request): Promise<object> {
-  requireHostAccess(visitor);
+async function deploy(product: Product, principal: Principal, request: Request): Promise<object> {
+  requireHostAccess(principal);
   const { directory } = check(deployBody, await readJson(request));
   if (directory === undefined)
     throw new ApiError(400, "invalid", 'A directory is required, for example {"directory": "/path/to/app"}');
-  const deployment = await product.deploy({ directory, trigger: "command", actor: visitor.actor });
+  const deployment = await product.deploy({ directory, trigger: "command", actor: principal.actor });
   const workflow = await product.deployments.resume(deployment.id);
   const result = await workflow.result();
   const { project: app, number } = deployment;
   return { ...result, app, number, url: product.urlOf(result.host) };
 }
 
-async function rollBack(product: Product, { actor, scope }: Visitor, request: Request): Promise<object> {
+async function rollBack(product: Product, { actor, scope }: Principal, request: Request): Promise<object> {
   const { app } = check(rollBackBody, await readJson(request));
   const { environmentId, host } = await product.views.within(scope).place(app);
   const activation = await product.environments.rollBack(environmentId, { actor });

@@ -2,7 +2,7 @@
 
 import { hostLabel } from "../../model/host-label.ts";
 import { RefusedError, requireInScope } from "../../operations/core.ts";
-import type { Visitor } from "./access.ts";
+import type { Principal } from "./access.ts";
 import { ApiError } from "./problem.ts";
 import type { Product } from "./product.ts";
 
@@ -34,11 +34,11 @@ export type RouteScope = keyof typeof ROUTE_SCOPES;
  */
 export async function requireRouteScope(
   { views, uploads }: Product,
-  visitor: Visitor,
+  principal: Principal,
   kind: RouteScope,
   { project = "", deployment = "", upload = "" }: Readonly<Record<string, string>>,
 ): Promise<void> {
-  const { scope } = visitor;
+  const { scope } = principal;
   if (scope === undefined) return;
   switch (kind) {
     case "project":
@@ -46,19 +46,19 @@ export async function requireRouteScope(
     case "deployment":
       return views.within(scope).requireDeployment(deployment);
     case "upload":
-      return void (await uploads.require(upload, visitor));
+      return void (await uploads.require(upload, principal));
     case "command":
     case "body":
     case "list":
     case "none":
       return;
     default:
-      return requireUnlimited(visitor, "This request applies to the whole server");
+      return requireUnlimited(principal, "This request applies to the whole server");
   }
 }
 
 /** Rejects a project-scoped token. `reason` is the start of the error message, without a final period. */
-export function requireUnlimited({ scope }: Visitor, reason: string): void {
+export function requireUnlimited({ scope }: Principal, reason: string): void {
   if (scope === undefined) return;
   throw new RefusedError(
     "project_denied",
@@ -67,7 +67,7 @@ export function requireUnlimited({ scope }: Visitor, reason: string): void {
 }
 
 /** Rejects a caller that may run only images. Call this before running any of the caller's code outside a container. */
-export function requireHostAccess({ isImagesOnly }: Visitor): void {
+export function requireHostAccess({ isImagesOnly }: Principal): void {
   if (!isImagesOnly) return;
   throw new ApiError(403, "images_only", "On this server, you can deploy and run only images.", {
     hint: "Build the image elsewhere. Then push it to Slipway, or run: slipway deploy --image NAME",

@@ -1,7 +1,7 @@
 import type { z } from "zod";
 
 import type { Role } from "../../model/roles.ts";
-import type { Visitor } from "./access.ts";
+import type { Principal } from "./access.ts";
 import type { RouteScope } from "./route-scope.ts";
 
 type NoFields = Readonly<Record<never, never>>;
@@ -12,7 +12,7 @@ export type PathParameters<Path extends string> = Path extends `${string}{${infe
   : NoFields;
 
 /** A validated and authorized request. */
-export interface ApiRequest<Parameters, Query, Body> extends Visitor {
+export interface ApiRequest<Parameters, Query, Body> extends Principal {
   readonly params: Parameters;
   readonly query: Query;
   readonly body: Body;

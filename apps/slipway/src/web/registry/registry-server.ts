@@ -15,7 +15,7 @@ import { isInScope, type Scope } from "../../model/scope.ts";
 import { RefusedError, requireInScope } from "../../operations/core.ts";
 import { requireContainers, type Deployments } from "../../operations/deployments.ts";
 import { isDiskFull } from "../../storage/free-space.ts";
-import { tokenIn, type Visitor } from "../api/access.ts";
+import { tokenIn, type Principal } from "../api/access.ts";
 import { ApiError } from "../api/problem.ts";
 import { BlobUploads, UPLOAD_LIMITS, type UploadLimits } from "./blob-uploads.ts";
 import { RegistryError } from "./registry-error.ts";
@@ -32,7 +32,7 @@ export interface RegistryOptions {
 }
 
 /** Throws `ApiError` unless the caller has the role. */
-export type Admit = (role: "read" | "deploy") => Promise<Visitor>;
+export type Admit = (role: "read" | "deploy") => Promise<Principal>;
 
 interface Asked {
   readonly request: Request;
@@ -77,7 +77,7 @@ export class RegistryServer {
     }
   }
 
-  async #route(request: Request, { actor, scope }: Pick<Visitor, "actor" | "scope">): Promise<Response> {
+  async #route(request: Request, { actor, scope }: Pick<Principal, "actor" | "scope">): Promise<Response> {
     const { pathname, searchParams: query } = new URL(request.url);
     const method = request.method === "HEAD" ? "GET" : request.method;
     if (method === "GET" && /^\/v2\/?$/.test(pathname)) return json(200, {});

@@ -38,7 +38,7 @@ const IDLE_MS_MAX = 1_000;
  * The idle timeout for client connections. Proxies in front of Slipway keep idle connections for a minute. With a shorter
  * timeout, they could send a request just as the connection closes.
  */
-const VISITOR_IDLE_MS_MAX = 75_000;
+const CLIENT_IDLE_MS_MAX = 75_000;
 /** The timeout for receiving request headers, in milliseconds. The body may take any time as long as it does not stall. */
 const HEADERS_MS_MAX = 60_000;
 /** The idle time before the first TCP keep-alive probe, in milliseconds. */
@@ -64,7 +64,7 @@ export interface ListeningPort {
 }
 
 /** The public server in front of all applications. It selects the application by host name. */
-export class VisitorServer implements Front {
+export class PublicServer implements Front {
   readonly #servers: Server[] = [];
   readonly #agent = new Agent({ keepAlive: true, timeout: IDLE_MS_MAX });
   readonly #pool = new Http2Pool();
@@ -209,7 +209,7 @@ export class VisitorServer implements Front {
     const options = {
       requestTimeout: 0,
       headersTimeout: HEADERS_MS_MAX,
-      keepAliveTimeout: VISITOR_IDLE_MS_MAX,
+      keepAliveTimeout: CLIENT_IDLE_MS_MAX,
       maxHeaderSize: HEADERS_BYTES_MAX,
       keepAlive: true,
       keepAliveInitialDelay: PROBE_MS,
@@ -289,26 +289,26 @@ export class VisitorServer implements Front {
     answer(request, response, page);
   }
 
-  async #onUpgrade(request: IncomingMessage, visitor: Duplex, head: Uint8Array): Promise<void> {
-    this.#upgraded.add(visitor);
-    const call = this.#callOf(request, () => visitor.destroyed);
+  async #onUpgrade(request: IncomingMessage, client: Duplex, head: Uint8Array): Promise<void> {
+    this.#upgraded.add(client);
+    const call = this.#callOf(request, () => client.destroyed);
     const onStatus = (status: number): void => this.#traffic.count(call, status);
-    visitor.once("close", () => {
-      this.#upgraded.delete(visitor);
+    client.once("close", () => {
+      this.#upgraded.delete(client);
       onStatus(CLIENT_CLOSED);
     });
-    visitor.on("error", () => visitor.destroy());
+    client.on("error", () => client.destroy());
     const page = await this.#routing.send(call, ({ target, additions, passage }) => {
-      passage.cut = () => visitor.destroy();
-      const onStream = (close: CloseStream): void => this.#underWay.keepAsStream(passage, visitor, close);
+      passage.cut = () => client.destroy();
+      const onStream = (close: CloseStream): void => this.#underWay.keepAsStream(passage, client, close);
       return proxyUpgrade(
-        { request, visitor, head, origin: call.origin, additions, passage, onStatus, onStream },
+        { request, client, head, origin: call.origin, additions, passage, onStatus, onStream },
         target,
       );
     });
-    if (page === undefined || !visitor.writable) return;
+    if (page === undefined || !client.writable) return;
     onStatus(page.status);
-    refuseUpgrade(request, visitor, page);
+    refuseUpgrade(request, client, page);
   }
 
   #callOf(request: IncomingMessage, isGone: () => boolean): Call {
