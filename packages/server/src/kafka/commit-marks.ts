@@ -27,3 +27,12 @@ export function markOf({ metadata }: Commit): Mark | undefined {
   if (subscriptionId === undefined || origin === undefined) return undefined;
   return { subscriptionId, origin: BigInt(origin) };
 }
+
+/**
+ * Returns the offset at which a commit lets a subscription start. If the subscription finds its own commit, its data was
+ * restored from a time before it had a position, so it starts where it started then.
+ */
+export function startOffset(commit: Commit, id: string): bigint {
+  const mark = markOf(commit);
+  return mark?.subscriptionId === id ? mark.origin : commit.offset;
+}

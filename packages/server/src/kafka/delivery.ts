@@ -137,9 +137,9 @@ export class Delivery {
   /** Stores that the topic does not exist. Its future records are all newer than the subscription, whatever their timestamps. */
   async noteMissingTopic(signal: AbortSignal): Promise<void> {
     const { start } = this.#progress;
-    const { since, final } = start.get(this.#parts.engine.tables, START) ?? {};
+    const { since, ...rest } = start.get(this.#parts.engine.tables, START) ?? {};
     if (since === undefined) return;
-    const rejection = await this.#propose(KEEP, [start.change(START, { final })], signal);
+    const rejection = await this.#propose(KEEP, [start.change(START, rest)], signal);
     if (rejection !== undefined) throw rejection;
     await this.flush();
   }

@@ -9,7 +9,7 @@ import { consumptionOf } from "./properties.ts";
 import { FAILURES_KEPT, progressOf, START } from "./stored.ts";
 
 /** The previous subscription stopped at offset 2 of two partitions. The topic now has three. */
-function prepare(topicId, committed, recordsBeforeCrash = -1) {
+function prepare(topicId, committed, recordsBeforeCrash = -1, metadata = null) {
   const documents = new Map();
   const store = ({ key, text }) => documents.set(documentKey(key), { text });
   const { start, failures } = progressOf("sub_1");
@@ -30,7 +30,7 @@ function prepare(topicId, committed, recordsBeforeCrash = -1) {
   const session = {
     ...parts,
     client: {
-      committed: async () => committed.map((offset) => ({ offset, metadata: null })),
+      committed: async () => committed.map((offset) => ({ offset, metadata })),
       offsets: async () => [0n, 0n, 0n],
     },
     layout: { id: topicId, leaders: [1, 1, 1] },
@@ -65,4 +65,9 @@ it("reports nothing if the group's offsets are unchanged or have expired", async
 it("reads a recreated topic from its start, whatever offsets the group has", async () => {
   const { load, failedPartitions } = prepare("new", [4n, 1n, 7n]);
   assert.deepEqual([await load(), failedPartitions()], [[0n, 0n, 0n], new Set([0, 1])]);
+});
+
+it("repeats a reset of the group if a restore has undone it, although its own commits have moved the group on", async () => {
+  const { load } = prepare("t", [2n, 9n, -1n], -1, "holdfast/sub_1/1");
+  assert.deepEqual(await load(), [1n, 1n, 0n]);
 });

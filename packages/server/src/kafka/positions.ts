@@ -1,6 +1,6 @@
 /** Determines the offset at which each partition of a subscription continues, and records the gaps that Kafka has caused. */
 
-import { markOf } from "./commit-marks.ts";
+import { markOf, startOffset } from "./commit-marks.ts";
 import type { Delivery, DeliveryParts, Place } from "./delivery.ts";
 import type { Consumption } from "./properties.ts";
 import { progressOf, START, type Start } from "./stored.ts";
@@ -26,11 +26,15 @@ export async function loadPositions(
   const { positions, start } = progressOf(subscription.id);
   if (positions.get(engine.tables, 0) === undefined) {
     const { since, final } = start.get(engine.tables, START) ?? {};
-    if (final === undefined) {
-      const places = await firstPlaces(session, consumption, since, isCreating);
-      const origin = { topicId: layout.id, offsets: places.map(({ offset }) => String(offset)) };
-      await delivery.moveTo(places, signal, [start.change(START, { since, origin })]);
-    } else await delivery.moveTo(await inheritedPlaces(session, final), signal);
+    const places =
+      final === undefined
+        ? await firstPlaces(session, consumption, since, isCreating)
+        : await inheritedPlaces(session, final);
+    const origin = {
+      topicId: final?.topicId ?? layout.id,
+      offsets: places.map(({ offset }) => String(offset)),
+    };
+    await delivery.moveTo(places, signal, [start.change(START, { since, final, origin })]);
   }
   const stored = layout.leaders.map((_, partition) => positions.get(engine.tables, partition));
   // Everything in a later partition, or in a recreated topic, is newer than the subscription.
@@ -74,17 +78,15 @@ async function firstPlaces(
 }
 
 /**
- * Returns the offsets at which the group lets a subscription without a stored position start.
- *
- * If the subscription finds its own commit, its data was restored from a time before it had a position, so it starts where it
- * started then. The commit of another subscription can mean a restore or a move from another server. Reading again would
- * repeat work after a move, so the offset applies, and a failure reports it.
+ * Returns the offsets at which the group lets a subscription without a predecessor start. The commit of another subscription
+ * can mean a restore or a move from another server. Reading again would repeat work after a move, so the offset applies, and
+ * a failure reports it.
  */
 async function groupOffsets({ client, layout, subscription, delivery, signal }: Session): Promise<bigint[]> {
   const offsets: bigint[] = [];
   for (const [partition, commit] of (await client.committed(layout)).entries()) {
     const mark = markOf(commit);
-    offsets.push(mark?.subscriptionId === subscription.id ? mark.origin : commit.offset);
+    offsets.push(startOffset(commit, subscription.id));
     if (mark === undefined || mark.subscriptionId === subscription.id || commit.offset === 0n) continue;
     const reason =
       `The subscription ${mark.subscriptionId} committed this offset to the group, but this server has no position for it. ` +
@@ -101,14 +103,15 @@ async function groupOffsets({ client, layout, subscription, delivery, signal }: 
  * Each difference is stored as a failure before the caller stores the places, so a crash can repeat a failure but not lose it.
  */
 async function inheritedPlaces(
-  { client, layout, delivery, signal }: Session,
+  { client, layout, subscription, delivery, signal }: Session,
   { topicId, offsets, isCommitted }: NonNullable<Start["final"]>,
 ): Promise<Place[]> {
   // After a failed final commit, a reset cannot be distinguished from outdated offsets.
   const committed = isCommitted && topicId === layout.id ? await client.committed(layout) : [];
+  const groupStarts = committed.map((commit) => startOffset(commit, subscription.id));
   const places: Place[] = [];
   for (const [partition, text] of offsets.slice(0, layout.leaders.length).entries()) {
-    const [stored, ofGroup = -1n] = [BigInt(text), committed[partition]?.offset];
+    const [stored, ofGroup = -1n] = [BigInt(text), groupStarts[partition]];
     const isReset = ofGroup >= 0n && ofGroup < stored;
     places.push({ topicId, partition, offset: isReset ? ofGroup : stored });
     if (!isReset && ofGroup <= stored) continue;

@@ -69,7 +69,7 @@ export type Start = {
   readonly since?: number | undefined;
   /** Where the previous subscription of the group stopped, and whether the group accepted these offsets. */
   readonly final?: (TopicOffsets & { readonly isCommitted: boolean }) | undefined;
-  /** The first positions of a subscription without a predecessor. Its commits include them. */
+  /** The first positions of the subscription. Its commits include them. */
   readonly origin?: TopicOffsets | undefined;
 };
 
