@@ -97,7 +97,7 @@ export function chat(
         invocationId: open?.invocationId,
         message,
         question,
-        version,
+        answerId: open?.messageId ?? (message?.role === "assistant" ? message.id : undefined),
         isUnfinished: unfinished?.version === version,
       };
     }),

@@ -72,13 +72,17 @@ function withResults(message: UIMessage, results: ToolResponses | undefined): UI
   return completed;
 }
 
-/** Returns the stored answer to a message that a page has submitted again. A page does so if it has not received the answer. */
+/**
+ * Returns the stored answer to a message that a page has submitted again. A page does so if it has not received the answer.
+ * Throws if another tab has replaced the message.
+ */
 export function storedAnswer(submission: Submission, entries: readonly UIMessage[]): UIMessage | undefined {
-  if (submission.type !== "replace") return undefined;
+  if (submission.type !== "replace" && submission.type !== "regenerate") return undefined;
   const messages = messagesOf(entries);
   const index = messages.findIndex((message) => isSame(message, submission.message));
   const isReplaced = index === -1 && entries.some((entry) => isSame(entry, submission.message));
   if (isReplaced && submission.isRetry === true) throw conflict("This message was edited or removed");
+  if (submission.type === "regenerate") return undefined;
   const [answer, next] = index === -1 ? [] : messages.slice(index + 1);
   if (next !== undefined || answer?.role === "user") throw conflict("The chat has later messages");
   return answer;
@@ -86,12 +90,15 @@ export function storedAnswer(submission: Submission, entries: readonly UIMessage
 
 /** Returns the entries that a submission still has to add after its answer was stopped. */
 export function missingEntries(submission: Submission, entries: readonly UIMessage[]): UIMessage[] {
+  return isStored(submission, entries) ? [] : entriesFor(submission, entries);
+}
+
+/** False if the history lacks the user's message of a submission. */
+export function isStored(submission: Submission, entries: readonly UIMessage[]): boolean {
   // A tool response is not stored without its answer, so that the user can respond again.
-  if (submission.type === "respond") return [];
+  if (submission.type === "respond") return true;
   const { type, message } = submission;
-  const isStored = (entry: UIMessage): boolean =>
-    type === "append" ? entry.id === message.id : isSame(entry, message);
-  return entries.some(isStored) ? [] : entriesFor(submission, entries);
+  return entries.some((entry) => (type === "append" ? entry.id === message.id : isSame(entry, message)));
 }
 
 /** Fails the tool calls of a message that have no result. `cause` is a sentence that says why. */

@@ -67,6 +67,22 @@ describe("a page that submits a stored message again", () => {
       assert.deepEqual((await harness.tab()).shown, PAID);
     });
 
+  it("cannot undo another tab's edit by regenerating, but can restore the text after a load", async () => {
+    await using harness = await open(scriptedModel(["One."], ["Two."], ["Three."]));
+    const editor = await harness.tab();
+    await editor.sendMessage({ text: "Hello" });
+    const stale = await harness.tab();
+    const messageId = editor.messages[0].id;
+    await editor.sendMessage({ text: "Hi", messageId });
+    await stale.regenerate();
+    assert.match(stale.error?.message ?? "", /was edited or removed/);
+    stale.messages = await stale.holdfast.messages("c1");
+    stale.holdfast.attach(stale);
+    assert.deepEqual(stale.shown, ["Hi", "Two."]);
+    await stale.sendMessage({ text: "Hello", messageId });
+    assert.deepEqual((await harness.tab()).shown, ["Hello", "Three."]);
+  });
+
   for (const source of ["loaded", "submitted"])
     it(`cannot retry a ${source} message that another tab has edited`, async () => {
       const reject = () => Promise.reject(new TerminalError("rejected"));
@@ -106,7 +122,7 @@ describe("a page whose submission has failed", () => {
       losing(harness, ({ type }) => type === "append", true),
     );
     await stale.sendMessage({ text: "Hello" });
-    await until(async () => (await harness.latest()).version === 2);
+    await until(async () => (await harness.latest()).message?.role === "assistant");
     await (await harness.tab()).sendMessage({ text: "Hi", messageId: stale.messages[0].id });
     await stale.holdfast.messages("c1");
     await stale.sendMessage();
@@ -193,6 +209,58 @@ describe("a page that resumes", () => {
     await tab.addToolOutput({ tool: "wallet", toolCallId: "wallet", output: "charged" });
     await tab.resumeStream();
     assert.deepEqual([tab.shown, runs], [["Hi", "[wallet output-available]"], 1]);
+  });
+
+  it("does not show a regenerated answer after the one that it replaced", async () => {
+    await using harness = await open(scriptedModel(["One."], ["Two."]));
+    const other = await harness.tab();
+    await other.sendMessage({ text: "Hi" });
+    const tab = await harness.tab();
+    await other.regenerate();
+    await tab.resumeStream();
+    assert.deepEqual(tab.shown, ["Hi", "One."]);
+    assert.match(tab.error.message, /Reload the chat/);
+  });
+
+  it("does not follow a message again that it has sent in the meantime", async () => {
+    const gate = Promise.withResolvers<void>();
+    const model = scriptedModel([toolCall("wallet")]);
+    await using harness = await open(model, {}, { wallet: tool({ inputSchema }) });
+    const types: string[] = [];
+    const tab = await harness.tab({}, async (url, init) => {
+      const { type } = JSON.parse(init.body);
+      types.push(type);
+      if (type === "latest") await gate.promise;
+      return harness.fetch(url, init);
+    });
+    const resumed = tab.holdfast.reconnectToStream({ chatId: "c1" });
+    await until(() => types.includes("latest"));
+    const message = { id: "m1", role: "user", parts: [{ type: "text", text: "Hi" }] };
+    tab.messages = [message];
+    const stream = await tab.holdfast.sendMessages({
+      chatId: "c1",
+      trigger: "submit-message",
+      messages: [message],
+    });
+    await Array.fromAsync(stream);
+    gate.resolve();
+    assert.equal(await resumed, null);
+  });
+
+  it("does not replay its own answer after another tab has continued the chat", async () => {
+    const gate = Promise.withResolvers<void>();
+    const model = scriptedModel(["Wait.", () => gate.promise, toolCall("wallet")], ["Next."]);
+    await using harness = await open(model, {}, { wallet: tool({ inputSchema }) });
+    let runs = 0;
+    const tab = await harness.tab({ onToolCall: () => void runs++ });
+    void tab.sendMessage({ text: "Hi" });
+    await until(() => tab.shown[1] === "Wait.");
+    await tab.stop();
+    gate.resolve();
+    await (await harness.tab()).sendMessage({ text: "And?" });
+    await tab.resumeStream();
+    assert.match(tab.error?.message ?? "", /Reload the chat/);
+    assert.equal(runs, 0);
   });
 
   it("fails with an explanation if it is not attached", async () => {

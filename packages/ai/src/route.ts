@@ -4,7 +4,7 @@ import { TerminalError } from "@holdfast/sdk";
 import type { UIMessage } from "ai";
 
 import type { ChatDefinition } from "./chat.ts";
-import { messagesOf } from "./history.ts";
+import { isStored, messagesOf } from "./history.ts";
 import { readAction } from "./validate.ts";
 import { isSame, streamName, type Action, type Rejected, type Submission } from "./wire.ts";
 
@@ -88,6 +88,8 @@ async function perform(
       return Response.json({ messages: await chatMessages(client, chat, chatId) });
     case "latest":
       return Response.json(await call(client, chat.latest, chatId));
+    case "queued":
+      return Response.json(!isStored(action.submission, await readEntries(client, chat, chatId)));
     case "submit":
       return Response.json({ invocationId: await submit(action.submission) });
     case "stop": {

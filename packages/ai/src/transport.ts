@@ -34,6 +34,7 @@ type Pending = { readonly submission: Submission; invocationId?: string };
 type ChatState = {
   page?: ChatPage;
   pending?: Pending | undefined;
+  submissionCount: number;
   /** The versions of each user message that the page may have shown before an edit, by ID. They identify a retry. */
   readonly known: Map<string, readonly UIMessage[]>;
   /** The IDs of the user messages whose submission the route has not confirmed. */
@@ -85,14 +86,19 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
 
   /**
    * Lets the transport see which messages a page shows, because the AI SDK does not pass them when it resumes. In React,
-   * pass the result of `useChat` after every render. Elsewhere, pass the `Chat` instance once.
+   * pass the result of `useChat` after every render. Elsewhere, pass the `Chat` instance when you create it, and after you
+   * replace its messages.
    */
   attach(page: ChatPage): void {
     const state = this.#stateOf(page.id);
     state.page = page;
-    // A known message that has changed can be an edit that is about to be submitted.
-    for (const message of page.messages)
-      if (message.role === "user" && !state.known.has(message.id)) state.known.set(message.id, [message]);
+    for (const message of page.messages) {
+      if (message.role !== "user") continue;
+      const versions = state.known.get(message.id);
+      // A version that was never loaded can be an edit that is about to be submitted.
+      if (versions === undefined || (versions.length > 1 && versions.some((each) => isSame(each, message))))
+        state.known.set(message.id, [message]);
+    }
   }
 
   /** Cancels the answer that is in flight. Its stream ends when the partial answer is stored. */
@@ -111,6 +117,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     }
     const pending: Pending = { submission };
     state.pending = pending;
+    state.submissionCount++;
     const { invocationId } = await this.#json<{ invocationId: string }>(options, {
       type: "submit",
       submission,
@@ -121,36 +128,43 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   }
 
   async reconnectToStream(caller: Caller): Promise<ReadableStream<UIMessageChunk> | null> {
-    const latest = await this.#json<Latest>(caller, { type: "latest" });
-    const { invocationId, message, question, isUnfinished } = latest;
-    // The page attaches itself in an effect, which runs after the effect that has called this method.
     const state = this.#stateOf(caller.chatId);
+    const { pending, submissionCount } = state;
+    // The history lacks a message while it is queued behind another answer.
+    const isQueued =
+      pending?.invocationId !== undefined &&
+      (await this.#json<boolean>(caller, { type: "queued", submission: pending.submission }));
+    const { invocationId, message, question, answerId, isUnfinished } = await this.#json<Latest>(caller, {
+      type: "latest",
+    });
+    // The page is already following the answer to a message that it has sent in the meantime.
+    if (state.submissionCount !== submissionCount) return null;
+    // The page attaches itself in an effect, which runs after the effect that has called this method.
     if (state.page === undefined) throw new Error("To resume a chat, pass it to transport.attach.");
     const { messages } = state.page;
     const shown = messages.findLast(({ role }) => role === "user");
-    if (!isSameQuestion(shown, question)) {
-      const { pending } = state;
-      // The history lacks a message while it is queued behind another answer.
-      if (
-        pending?.invocationId !== undefined &&
-        pending.submission.type !== "respond" &&
-        isSameQuestion(shown, pending.submission.message)
-      )
-        return this.#streamPending(caller, pending);
-      if (question === undefined) return null;
+    if (
+      isQueued &&
+      pending.submission.type !== "respond" &&
+      isSameQuestion(shown, pending.submission.message)
+    )
+      return this.#streamPending(caller, pending);
+    if (question === undefined) return null;
+    const last = messages.at(-1);
+    const showsOtherAnswer = last?.role === "assistant" && answerId !== undefined && last.id !== answerId;
+    if (showsOtherAnswer || !isSameQuestion(shown, question))
       throw new Error("This page does not show the chat's last message. Reload the chat.");
-    }
     state.pending = undefined;
     const stored = message?.role === "assistant" ? chunksOf(message) : [];
     // This reason keeps `useChat` from retrying the answer automatically.
     if (isUnfinished && stored.length > 0) stored.push({ type: "finish", finishReason: "interrupted" });
     // An answer can complete after the page has loaded. It then comes from the history.
-    const hasNews = message?.role === "assistant" && !showsAll(messages.at(-1), message);
+    const hasNews = message?.role === "assistant" && !showsAll(last, message);
     return invocationId !== undefined || hasNews ? this.#stream(caller, stored, invocationId) : null;
   }
 
   #stateOf(chatId: string): ChatState {
-    const state = this.#chats.get(chatId) ?? { known: new Map(), unsent: new Set() };
+    const state = this.#chats.get(chatId) ?? { known: new Map(), unsent: new Set(), submissionCount: 0 };
     this.#chats.set(chatId, state);
     return state;
   }

@@ -11,7 +11,8 @@ export function readAction(body: unknown): Action & { readonly chatId: string } 
   const action = fields(body, "The request");
   checkId(action["chatId"], "chatId");
   const { type, submission, after } = action;
-  if (type === "submit" || (type === "stop" && submission !== undefined)) readSubmission(submission);
+  if (type === "submit" || type === "queued" || (type === "stop" && submission !== undefined))
+    readSubmission(submission);
   else if (type === "follow") {
     checkId(action["invocationId"], "invocationId");
     if (after !== undefined) checkId(after, "after");

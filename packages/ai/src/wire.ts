@@ -45,6 +45,8 @@ export type Action =
   | { readonly type: "messages" }
   | { readonly type: "latest" }
   | { readonly type: "submit"; readonly submission: Submission }
+  /** Asks whether the history still lacks the message of a confirmed submission. */
+  | { readonly type: "queued"; readonly submission: Submission }
   | { readonly type: "follow"; readonly invocationId: string; readonly after?: string | undefined }
   | { readonly type: "stop"; readonly submission?: Submission | undefined };
 
@@ -59,8 +61,8 @@ export interface Latest {
   readonly message?: UIMessage | undefined;
   /** The user message that `message` is or answers. */
   readonly question?: UIMessage | undefined;
-  /** The number of entries in the history. */
-  readonly version: number;
+  /** The ID of the answer to that question, if the answer is stored or in flight. */
+  readonly answerId?: string | undefined;
   /** True if the last answer has failed or was stopped. */
   readonly isUnfinished: boolean;
 }
