@@ -24,7 +24,7 @@ export async function openKafka(
   const clusters = readClusters(options === undefined ? [] : options.clusters);
   if (clusters.size > 0) await requireKafkaClient();
   const kafka = new Kafka(engine, { clusters, limits: defaultCallLimits, onWarning });
-  opened.defer(() => kafka.close());
+  opened.defer(() => kafka.close(true));
   if (!hasConsole) {
     const log = new ProblemLog(
       // Each failed record already causes a warning.

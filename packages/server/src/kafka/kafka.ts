@@ -219,9 +219,12 @@ export class Kafka {
     return samples;
   }
 
-  async close(): Promise<void> {
+  /** With `isFinal`, the subscriptions commit their offsets. The engine must then still be open. */
+  async close(isFinal: boolean): Promise<void> {
     this.#isClosed = true;
-    await Promise.all([...this.#running.values()].map(({ reader }) => reader.close()));
+    await Promise.all(
+      [...this.#running.values()].map(({ reader }) => (isFinal ? reader.shutDown() : reader.close())),
+    );
   }
 
   /** Tries to commit the final offsets of a closed reader, and returns the start for its successor. */

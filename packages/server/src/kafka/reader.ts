@@ -13,13 +13,15 @@ import { Delivery, type DeliveryParts, type Stall } from "./delivery.ts";
 import { loadPositions, skipGaps, type Session } from "./positions.ts";
 import { consumptionOf, type Consumption } from "./properties.ts";
 import { findSink } from "./record-call.ts";
-import type { TopicOffsets } from "./stored.ts";
+import { storedOffsets, type TopicOffsets } from "./stored.ts";
 import { describeError, TopicClient, type Fetched, type TopicLayout } from "./topic-client.ts";
 
 /** The minimum and maximum delay after a failed session. The delay doubles with each failure. */
 const [RETRY_MS_MIN, RETRY_MS_MAX] = [100, 5_000];
 /** The interval at which a session checks the layout, measures the lag and commits offsets. */
 const REVIEW_MS = 1_000;
+/** Unchanged offsets are committed again after this many reviews, because they can expire or be reset in the group. */
+const RECOMMIT_REVIEWS = 10;
 /** The number of records after which the reader waits for durability, which also yields to the event loop. */
 const SLICE_RECORDS = 200;
 /** How long an admin request waits for the broker, and how long `close` waits for the session. */
@@ -72,6 +74,19 @@ export class Reader {
   async close(): Promise<void> {
     this.#closing.abort();
     await within(CLOSE_MS, this.#running);
+  }
+
+  /** Closes the reader, and tries to commit its final offsets. The next start does not depend on that commit. */
+  async shutDown(): Promise<void> {
+    const { engine, subscription } = this.#parts;
+    const groupId = this.#failing === undefined ? this.#consumption.groupId : undefined;
+    await this.close();
+    const stored = storedOffsets(engine.tables, subscription.id);
+    if (groupId === undefined || stored === undefined) return;
+    await within(
+      RESPONSE_MS,
+      this.delivery.flush().then(() => this.commitFinal(groupId, stored)),
+    ).catch(() => undefined);
   }
 
   /**
@@ -194,14 +209,14 @@ export class Reader {
   /** Returns when the layout has changed. */
   async #review({ client, layout, signal }: Session, applied: readonly bigint[]): Promise<void> {
     let committed: readonly bigint[] = [];
-    for (;;) {
+    for (let count = 1; ; count++) {
       await sleep(REVIEW_MS, undefined, { signal });
       if (!isDeepStrictEqual(await client.layout(), layout)) return;
       this.ends = await client.offsets("latest");
       this.#requireSink();
       const offsets = [...applied];
       try {
-        if (!isDeepStrictEqual(offsets, committed)) {
+        if (count % RECOMMIT_REVIEWS === 0 || !isDeepStrictEqual(offsets, committed)) {
           // The group must never be ahead of the log.
           await this.delivery.flush();
           await this.#commit(client, layout, offsets);

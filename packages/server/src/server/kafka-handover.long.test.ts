@@ -260,6 +260,22 @@ describe("the start of a Kafka subscription", { skip: lacksKafka() }, () => {
     assert.deepEqual(await inputs(4), [3, 1, 2, 3]);
   });
 
+  it("commits its final offsets when the server shuts down", async (t) => {
+    const { server, topic, produce, begin, inputs } = await prepare(t);
+    await begin();
+    await produce(3, 4);
+    await inputs(4);
+    await server.close();
+    assert.equal(await committed(topic), 4);
+  });
+
+  it("corrects a reset of the group while it is idle", async (t) => {
+    const { topic, begin } = await prepare(t);
+    await begin();
+    await reset(topic, topic, 0n);
+    await until(async () => (await committed(topic)) === 2);
+  });
+
   it("keeps only the newest positions", async (t) => {
     const { server, subscribe, remove, setReachable } = await prepare(t);
     await setReachable(false);

@@ -81,7 +81,8 @@ export async function serveEngine(
     limits: ingressSettings(config.values),
     onWarning: log.warn,
   });
-  opened.defer(() => kafka.close());
+  // In a cluster, the engine closes first, and the next leader commits the offsets.
+  opened.defer(() => kafka.close(parts.cluster === undefined));
   const streamReaders = new StreamReaders(
     engine,
     systemClock,

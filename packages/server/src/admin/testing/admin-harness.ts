@@ -69,7 +69,7 @@ export class AdminHarness {
 
   async close(): Promise<void> {
     await this.server.close();
-    await this.#kafka.close();
+    await this.#kafka.close(false);
     assert.deepEqual(this.#defects, []);
   }
 
