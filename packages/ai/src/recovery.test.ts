@@ -247,6 +247,25 @@ describe("a page that resumes", () => {
     assert.equal(await resumed, null);
   });
 
+  for (const isConfirmed of [false, true])
+    it(`does not follow its own ${isConfirmed ? "answer" : "submission"} a second time`, async () => {
+      const gate = Promise.withResolvers<void>();
+      const model = scriptedModel(["Wait.", () => gate.promise, toolCall("wallet")]);
+      await using harness = await open(model, {}, { wallet: tool({ inputSchema }) });
+      const tab = await harness.tab();
+      const message = { id: "m1", role: "user", parts: [{ type: "text", text: "Hi" }] };
+      tab.messages = [message];
+      const sent = tab.holdfast.sendMessages({
+        chatId: "c1",
+        trigger: "submit-message",
+        messages: [message],
+      });
+      if (isConfirmed) await until(() => model.doStreamCalls.length === 1);
+      assert.equal(await tab.holdfast.reconnectToStream({ chatId: "c1" }), null);
+      gate.resolve();
+      await Array.fromAsync(await sent);
+    });
+
   it("does not replay its own answer after another tab has continued the chat", async () => {
     const gate = Promise.withResolvers<void>();
     const model = scriptedModel(["Wait.", () => gate.promise, toolCall("wallet")], ["Next."]);
@@ -269,6 +288,26 @@ describe("a page that resumes", () => {
     await assert.rejects(transport.reconnectToStream({ chatId: "c1" }), /transport\.attach/);
   });
 });
+
+for (const hasResumed of [false, true])
+  it(`stops an answer that the page has ${hasResumed ? "resumed" : "requested"}, and the message that is queued behind it`, async () => {
+    const model = scriptedModel(["Wait.", hang], [toolCall("pay")]);
+    await using harness = await open(model);
+    let tab = await harness.tab();
+    let first = tab.sendMessage({ text: "Hi" });
+    await until(() => tab.shown[1] === "Wait.");
+    if (hasResumed) {
+      tab = await harness.tab();
+      first = tab.resumeStream();
+      await until(() => tab.shown[1] === "Wait.");
+    }
+    const second = tab.sendMessage({ text: "Pay" });
+    await until(() => tab.status === "submitted");
+    await tab.holdfast.stop("c1");
+    await Promise.all([first, second]);
+    await until(async () => (await harness.tab()).shown.length === 3);
+    assert.deepEqual([(await harness.tab()).shown, harness.runs], [["Hi", "Wait.", "Pay"], []]);
+  });
 
 describe("the history", () => {
   for (const callback of ["prepareStep", "toModelOutput", "onStepEnd"])

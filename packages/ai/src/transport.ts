@@ -3,16 +3,9 @@ import type { StreamEvent } from "@holdfast/protocol";
 import type { ChatRequestOptions, ChatTransport, UIMessage, UIMessageChunk } from "ai";
 
 import { chunksOf } from "./message-chunks.ts";
+import { isSameQuestion, showsAll } from "./shown.ts";
 import { submissionOf } from "./submission.ts";
-import {
-  countSteps,
-  isSame,
-  type Action,
-  type Item,
-  type Latest,
-  type Rejected,
-  type Submission,
-} from "./wire.ts";
+import { isSame, type Action, type Item, type Latest, type Rejected, type Submission } from "./wire.ts";
 
 /** Options of `HoldfastChatTransport`. */
 export interface ChatTransportOptions {
@@ -28,12 +21,20 @@ export interface ChatPage {
   readonly messages: readonly UIMessage[];
 }
 
-/** A submission whose answer has not ended. It has an invocation once the route has confirmed it. */
-type Pending = { readonly submission: Submission; invocationId?: string };
+/** An answer that a page has requested or resumed, and whose end the page has not received. */
+type Pending = {
+  /** Undefined if the page has resumed the answer. */
+  readonly submission?: Submission;
+  /** Set once the route has confirmed the submission. */
+  invocationId?: string | undefined;
+  /** Aborts when the page stops receiving the answer. */
+  connection: AbortSignal;
+};
 
 type ChatState = {
   page?: ChatPage;
-  pending?: Pending | undefined;
+  /** Oldest first. */
+  pending: Pending[];
   submissionCount: number;
   /** The versions of each user message that the page may have shown before an edit, by ID. They identify a retry. */
   readonly known: Map<string, readonly UIMessage[]>;
@@ -101,9 +102,12 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     }
   }
 
-  /** Cancels the answer that is in flight. Its stream ends when the partial answer is stored. */
+  /** Cancels the page's answers, or else the answer that is in flight. A stream ends when its partial answer is stored. */
   async stop(chatId: string): Promise<void> {
-    await this.#json({ chatId }, { type: "stop", submission: this.#stateOf(chatId).pending?.submission });
+    const submissions = this.#stateOf(chatId).pending.map(({ submission }) => submission);
+    // In this order, a queued answer cannot start.
+    for (const submission of submissions.length === 0 ? [undefined] : submissions.toReversed())
+      await this.#json({ chatId }, { type: "stop", submission });
   }
 
   async sendMessages(options: SendOptions<Message>): Promise<ReadableStream<UIMessageChunk>> {
@@ -115,25 +119,31 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
       // A submission can be accepted although its response is lost.
       state.known.set(message.id, [message]);
     }
-    const pending: Pending = { submission };
-    state.pending = pending;
+    const submitting = new AbortController();
+    const pending: Pending = { submission, connection: signalOf(submitting, options) };
+    state.pending = [...state.pending.filter(isReceiving), pending];
     state.submissionCount++;
-    const { invocationId } = await this.#json<{ invocationId: string }>(options, {
-      type: "submit",
-      submission,
-    });
-    pending.invocationId = invocationId;
+    try {
+      const response = await this.#json<{ invocationId: string }>(options, { type: "submit", submission });
+      pending.invocationId = response.invocationId;
+    } finally {
+      submitting.abort();
+    }
     for (const { id } of messages) state.unsent.delete(id);
-    return this.#streamPending(options, pending);
+    return this.#stream(options, [], pending);
   }
 
   async reconnectToStream(caller: Caller): Promise<ReadableStream<UIMessageChunk> | null> {
     const state = this.#stateOf(caller.chatId);
-    const { pending, submissionCount } = state;
+    // A second stream of the same answer would run the browser's tools twice.
+    if (state.pending.some(isReceiving)) return null;
+    const { submissionCount } = state;
+    const own = state.pending.at(-1);
     // The history lacks a message while it is queued behind another answer.
     const isQueued =
-      pending?.invocationId !== undefined &&
-      (await this.#json<boolean>(caller, { type: "queued", submission: pending.submission }));
+      own?.submission !== undefined &&
+      own.invocationId !== undefined &&
+      (await this.#json<boolean>(caller, { type: "queued", submission: own.submission }));
     const { invocationId, message, question, answerId, isUnfinished } = await this.#json<Latest>(caller, {
       type: "latest",
     });
@@ -143,47 +153,40 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     if (state.page === undefined) throw new Error("To resume a chat, pass it to transport.attach.");
     const { messages } = state.page;
     const shown = messages.findLast(({ role }) => role === "user");
-    if (
-      isQueued &&
-      pending.submission.type !== "respond" &&
-      isSameQuestion(shown, pending.submission.message)
-    )
-      return this.#streamPending(caller, pending);
+    if (isQueued && own.submission.type !== "respond" && isSameQuestion(shown, own.submission.message))
+      return this.#stream(caller, [], own);
     if (question === undefined) return null;
     const last = messages.at(-1);
     const showsOtherAnswer = last?.role === "assistant" && answerId !== undefined && last.id !== answerId;
     if (showsOtherAnswer || !isSameQuestion(shown, question))
       throw new Error("This page does not show the chat's last message. Reload the chat.");
-    state.pending = undefined;
     const stored = message?.role === "assistant" ? chunksOf(message) : [];
     // This reason keeps `useChat` from retrying the answer automatically.
     if (isUnfinished && stored.length > 0) stored.push({ type: "finish", finishReason: "interrupted" });
     // An answer can complete after the page has loaded. It then comes from the history.
     const hasNews = message?.role === "assistant" && !showsAll(last, message);
-    return invocationId !== undefined || hasNews ? this.#stream(caller, stored, invocationId) : null;
+    state.pending =
+      invocationId !== undefined || hasNews ? [{ invocationId, connection: AbortSignal.abort() }] : [];
+    return state.pending[0] === undefined ? null : this.#stream(caller, stored, state.pending[0]);
   }
 
   #stateOf(chatId: string): ChatState {
-    const state = this.#chats.get(chatId) ?? { known: new Map(), unsent: new Set(), submissionCount: 0 };
+    const state = this.#chats.get(chatId) ?? {
+      known: new Map(),
+      unsent: new Set(),
+      pending: [],
+      submissionCount: 0,
+    };
     this.#chats.set(chatId, state);
     return state;
   }
 
-  #streamPending(caller: Caller, pending: Pending): ReadableStream<UIMessageChunk> {
+  /** Returns the chunks in `first`, followed by those of the answer's invocation, if it has one. */
+  #stream(caller: Caller, first: readonly UIMessageChunk[], answer: Pending): ReadableStream<UIMessageChunk> {
     const state = this.#stateOf(caller.chatId);
-    return this.#stream(caller, [], pending.invocationId, () => {
-      if (state.pending === pending) state.pending = undefined;
-    });
-  }
-
-  #stream(
-    caller: Caller,
-    first: readonly UIMessageChunk[],
-    invocationId: string | undefined,
-    onEnd?: () => void,
-  ): ReadableStream<UIMessageChunk> {
+    const { invocationId } = answer;
     const closed = new AbortController();
-    const abortSignal = AbortSignal.any([closed.signal, caller.abortSignal ?? closed.signal]);
+    const abortSignal = (answer.connection = signalOf(closed, caller));
     const run = async (controller: ReadableStreamDefaultController<UIMessageChunk>): Promise<void> => {
       for (const chunk of first) controller.enqueue(chunk);
       if (invocationId !== undefined)
@@ -192,11 +195,15 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
           invocationId,
           decoder((chunk) => controller.enqueue(chunk)),
         );
-      onEnd?.();
+      state.pending = state.pending.filter((each) => each !== answer);
       controller.close();
     };
     return new ReadableStream({
-      start: (controller) => void run(controller).catch((error: unknown) => controller.error(error)),
+      start: (controller) =>
+        void run(controller).catch((error: unknown) => {
+          closed.abort();
+          controller.error(error);
+        }),
       cancel: () => closed.abort(),
     });
   }
@@ -240,33 +247,12 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   }
 }
 
-/** Ignores metadata, which a page may add for its own use. */
-function isSameQuestion(shown: UIMessage | undefined, other: UIMessage | undefined): boolean {
-  return (
-    shown !== undefined &&
-    shown.id === other?.id &&
-    JSON.stringify(shown.parts) === JSON.stringify(other.parts)
-  );
+function signalOf({ signal }: AbortController, { abortSignal = signal }: Caller): AbortSignal {
+  return AbortSignal.any([signal, abortSignal]);
 }
 
-/**
- * True if a page shows everything that a stored answer has. The page can be ahead, because it adds decisions and tool results
- * before it submits them. Showing such an answer again would discard them, and would run the browser's tools again.
- */
-function showsAll(shown: UIMessage | undefined, stored: UIMessage): boolean {
-  if (shown?.id !== stored.id || countSteps(shown) !== countSteps(stored)) return false;
-  const contentOf = ({ parts }: UIMessage): UIMessage["parts"] =>
-    parts.filter(({ type }) => type !== "step-start");
-  const [own, parts] = [contentOf(shown), contentOf(stored)];
-  const shows = (part: UIMessage["parts"][number], index: number): boolean => {
-    const other = own[index];
-    if (other?.type !== part.type) return false;
-    if ("text" in part && "text" in other) return other.text === part.text;
-    if (!("toolCallId" in part && "toolCallId" in other) || other.state === part.state) return true;
-    if (part.state === "approval-requested") return other.state === "approval-responded";
-    return part.state === "input-available" && other.state.startsWith("output-");
-  };
-  return own.length === parts.length && parts.every(shows);
+function isReceiving({ connection }: Pending): boolean {
+  return !connection.aborted;
 }
 
 /** Returns a function that converts the events of one invocation to chunks. */

@@ -1,0 +1,33 @@
+/** Compares the messages that a page shows with stored ones. It runs in browsers, so it imports only types from the AI SDK. */
+import type { UIMessage } from "ai";
+
+import { countSteps } from "./wire.ts";
+
+/** Ignores metadata, which a page may add for its own use. */
+export function isSameQuestion(shown: UIMessage | undefined, other: UIMessage | undefined): boolean {
+  return (
+    shown !== undefined &&
+    shown.id === other?.id &&
+    JSON.stringify(shown.parts) === JSON.stringify(other.parts)
+  );
+}
+
+/**
+ * True if a page shows everything that a stored answer has. The page can be ahead, because it adds decisions and tool results
+ * before it submits them. Showing such an answer again would discard them, and would run the browser's tools again.
+ */
+export function showsAll(shown: UIMessage | undefined, stored: UIMessage): boolean {
+  if (shown?.id !== stored.id || countSteps(shown) !== countSteps(stored)) return false;
+  const contentOf = ({ parts }: UIMessage): UIMessage["parts"] =>
+    parts.filter(({ type }) => type !== "step-start");
+  const [own, parts] = [contentOf(shown), contentOf(stored)];
+  const shows = (part: UIMessage["parts"][number], index: number): boolean => {
+    const other = own[index];
+    if (other?.type !== part.type) return false;
+    if ("text" in part && "text" in other) return other.text === part.text;
+    if (!("toolCallId" in part && "toolCallId" in other) || other.state === part.state) return true;
+    if (part.state === "approval-requested") return other.state === "approval-responded";
+    return part.state === "input-available" && other.state.startsWith("output-");
+  };
+  return own.length === parts.length && parts.every(shows);
+}
