@@ -222,9 +222,13 @@ export class Kafka {
   /** With `isFinal`, the subscriptions commit their offsets. The engine must then still be open. */
   async close(isFinal: boolean): Promise<void> {
     this.#isClosed = true;
-    await Promise.all(
-      [...this.#running.values()].map(({ reader }) => (isFinal ? reader.shutDown() : reader.close())),
-    );
+    const close = ({ id, reader }: reports.Running): Promise<void> =>
+      (isFinal ? reader.shutDown() : reader.close()).catch((error: unknown) =>
+        this.#settings.onWarning(
+          `Subscription ${id} could not commit its final offsets during the shutdown: ${describeError(error)}`,
+        ),
+      );
+    await Promise.all([...this.#running.values()].map(close));
   }
 
   /** Tries to commit the final offsets of a closed reader, and returns the start for its successor. */

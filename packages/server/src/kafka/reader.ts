@@ -76,17 +76,17 @@ export class Reader {
     await within(CLOSE_MS, this.#running);
   }
 
-  /** Closes the reader, and tries to commit its final offsets. The next start does not depend on that commit. */
+  /** Closes the reader and commits its final offsets. Rejects if that fails. The next start does not depend on the commit. */
   async shutDown(): Promise<void> {
     const { engine, subscription } = this.#parts;
-    const groupId = this.#failing === undefined ? this.#consumption.groupId : undefined;
+    const [{ groupId }, failing] = [this.#consumption, this.#failing];
     await this.close();
     const stored = storedOffsets(engine.tables, subscription.id);
     if (groupId === undefined || stored === undefined) return;
-    await within(
-      RESPONSE_MS,
-      this.delivery.flush().then(() => this.commitFinal(groupId, stored)),
-    ).catch(() => undefined);
+    if (failing !== undefined) throw new Error(failing.message);
+    if (!(await within(RESPONSE_MS, this.delivery.flush())))
+      throw new Error("The log was not written in time");
+    await this.commitFinal(groupId, stored);
   }
 
   /**
@@ -225,6 +225,7 @@ export class Reader {
         this.commitStall = undefined;
       } catch (error) {
         signal.throwIfAborted();
+        committed = [];
         const message = `Offsets could not be committed to the consumer group: ${describeError(error)}`;
         this.commitStall = this.#noteError(this.commitStall, message);
       }
