@@ -289,25 +289,70 @@ describe("a page that resumes", () => {
   });
 });
 
-for (const hasResumed of [false, true])
-  it(`stops an answer that the page has ${hasResumed ? "resumed" : "requested"}, and the message that is queued behind it`, async () => {
-    const model = scriptedModel(["Wait.", hang], [toolCall("pay")]);
-    await using harness = await open(model);
-    let tab = await harness.tab();
-    let first = tab.sendMessage({ text: "Hi" });
+describe("a page with messages that are queued behind an answer", () => {
+  /** Returns a tab that shows the start of an answer, and a function that returns when a further message is queued. */
+  async function begin(harness, hasResumed = false) {
+    let follows = 0;
+    const fetch = (url, init) => {
+      const { type, submission } = JSON.parse(init.body);
+      if (submission?.message?.parts[0].text === "Large") return new Response("Too large.", { status: 413 });
+      if (type === "follow") follows++;
+      return harness.fetch(url, init);
+    };
+    let tab = await harness.tab({}, fetch);
+    void tab.sendMessage({ text: "Hi" });
     await until(() => tab.shown[1] === "Wait.");
     if (hasResumed) {
-      tab = await harness.tab();
-      first = tab.resumeStream();
+      tab = await harness.tab({}, fetch);
+      void tab.resumeStream();
       await until(() => tab.shown[1] === "Wait.");
     }
-    const second = tab.sendMessage({ text: "Pay" });
-    await until(() => tab.status === "submitted");
+    const queue = async (text) => {
+      const before = follows;
+      void tab.sendMessage({ text });
+      await until(() => follows > before);
+    };
+    return { tab, queue };
+  }
+
+  for (const state of ["requested", "resumed", "disconnected from"])
+    it(`stops them and the answer that it has ${state}, and keeps their order`, async () => {
+      await using harness = await open(scriptedModel(["Wait.", hang], [toolCall("pay")]));
+      const { tab, queue } = await begin(harness, state === "resumed");
+      if (state === "disconnected from") await tab.stop();
+      for (const text of ["2", "3"]) await queue(text);
+      await tab.sendMessage({ text: "Large" });
+      await tab.holdfast.stop("c1");
+      await until(async () => (await harness.tab()).shown.length === 4);
+      assert.deepEqual([(await harness.tab()).shown, harness.runs], [["Hi", "Wait.", "2", "3"], []]);
+    });
+
+  it("stops them separately if they are too large for one request", async () => {
+    await using harness = await open(scriptedModel(["Wait.", hang], [hang], [hang]));
+    const { tab, queue } = await begin(harness);
+    for (const text of ["2", "3"]) await queue(text.repeat(2_500_000));
     await tab.holdfast.stop("c1");
-    await Promise.all([first, second]);
-    await until(async () => (await harness.tab()).shown.length === 3);
-    assert.deepEqual([(await harness.tab()).shown, harness.runs], [["Hi", "Wait.", "Pay"], []]);
+    await until(
+      async () => (await harness.tab()).shown.length === 4 && !(await harness.latest()).invocationId,
+    );
+    assert.deepEqual(
+      (await harness.tab()).shown.map((text) => text[0]),
+      ["H", "W", "2", "3"],
+    );
   });
+
+  it("resumes the last one while it is still receiving the first answer", async () => {
+    const gate = Promise.withResolvers<void>();
+    await using harness = await open(scriptedModel(["Wait.", () => gate.promise], ["Two."]));
+    const { tab, queue } = await begin(harness);
+    await queue("2");
+    await tab.stop();
+    const resumed = tab.resumeStream();
+    gate.resolve();
+    await resumed;
+    assert.equal(tab.shown.at(-1), "Two.");
+  });
+});
 
 describe("the history", () => {
   for (const callback of ["prepareStep", "toModelOutput", "onStepEnd"])

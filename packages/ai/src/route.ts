@@ -93,13 +93,17 @@ async function perform(
     case "submit":
       return Response.json({ invocationId: await submit(action.submission) });
     case "stop": {
-      const { submission } = action;
-      // Repeating the submission identifies its invocation, even a queued one, without trusting an ID from the browser.
-      const invocationId = submission && (await submit(submission));
-      // The answer may not store its message or its tool calls. This call is queued after it, and is durable before the cancellation.
-      if (submission !== undefined) await client.send(chat.store, ...([chatId, submission] as never));
-      else await client.send(chat.recover, ...([chatId] as never));
-      await call(client, chat.stop, chatId, invocationId);
+      const invocationIds: Array<string | undefined> = [];
+      for (const submission of action.submissions) {
+        // Repeating the submission identifies its invocation, even a queued one, without trusting an ID from the browser.
+        invocationIds.push(submission === null ? undefined : await submit(submission));
+        // The answer may not store its message or its tool calls. This call is queued after it, and is durable before the cancellation.
+        if (submission === null) await client.send(chat.recover, ...([chatId] as never));
+        else await client.send(chat.store, ...([chatId, submission] as never));
+      }
+      // In this order, a queued answer cannot start.
+      for (const invocationId of invocationIds.toReversed())
+        await call(client, chat.stop, chatId, invocationId);
       return Response.json({});
     }
     default:

@@ -96,7 +96,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     for (const message of page.messages) {
       if (message.role !== "user") continue;
       const versions = state.known.get(message.id);
-      // A version that was never loaded can be an edit that is about to be submitted.
+      // Keep only the loaded version that the page shows. Any other version can be an edit that is about to be submitted.
       if (versions === undefined || (versions.length > 1 && versions.some((each) => isSame(each, message))))
         state.known.set(message.id, [message]);
     }
@@ -104,10 +104,18 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
 
   /** Cancels the page's answers, or else the answer that is in flight. A stream ends when its partial answer is stored. */
   async stop(chatId: string): Promise<void> {
-    const submissions = this.#stateOf(chatId).pending.map(({ submission }) => submission);
-    // In this order, a queued answer cannot start.
-    for (const submission of submissions.length === 0 ? [undefined] : submissions.toReversed())
-      await this.#json({ chatId }, { type: "stop", submission });
+    const all = this.#stateOf(chatId).pending.map(({ submission }) => submission ?? null);
+    const stop = (submissions: ReadonlyArray<Submission | null>): Promise<unknown> =>
+      this.#json({ chatId }, { type: "stop", submissions });
+    try {
+      await stop(all.length === 0 ? [null] : all);
+    } catch (error) {
+      if (!(error instanceof RejectedError) || all.length < 2) throw error;
+      // The submissions can be too large for one request, and one that is rejected must not keep the others running.
+      const errors: unknown[] = [];
+      for (const submission of all) await stop([submission]).catch((each: unknown) => errors.push(each));
+      if (errors.length > 0) throw errors[0];
+    }
   }
 
   async sendMessages(options: SendOptions<Message>): Promise<ReadableStream<UIMessageChunk>> {
@@ -121,11 +129,14 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     }
     const submitting = new AbortController();
     const pending: Pending = { submission, connection: signalOf(submitting, options) };
-    state.pending = [...state.pending.filter(isReceiving), pending];
+    state.pending.push(pending);
     state.submissionCount++;
     try {
       const response = await this.#json<{ invocationId: string }>(options, { type: "submit", submission });
       pending.invocationId = response.invocationId;
+    } catch (error) {
+      if (error instanceof RejectedError) state.pending = state.pending.filter((each) => each !== pending);
+      throw error;
     } finally {
       submitting.abort();
     }
@@ -135,10 +146,10 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
 
   async reconnectToStream(caller: Caller): Promise<ReadableStream<UIMessageChunk> | null> {
     const state = this.#stateOf(caller.chatId);
-    // A second stream of the same answer would run the browser's tools twice.
-    if (state.pending.some(isReceiving)) return null;
     const { submissionCount } = state;
     const own = state.pending.at(-1);
+    // A second stream of the same answer would run the browser's tools twice.
+    if (own?.connection.aborted === false) return null;
     // The history lacks a message while it is queued behind another answer.
     const isQueued =
       own?.submission !== undefined &&
@@ -249,10 +260,6 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
 
 function signalOf({ signal }: AbortController, { abortSignal = signal }: Caller): AbortSignal {
   return AbortSignal.any([signal, abortSignal]);
-}
-
-function isReceiving({ connection }: Pending): boolean {
-  return !connection.aborted;
 }
 
 /** Returns a function that converts the events of one invocation to chunks. */
