@@ -16,6 +16,9 @@ import { SlipwayClient, SlipwayError } from "../web/api/client.ts";
  */
 const STATUS_SOMEBODY_ELSE = 421;
 
+/** A frozen server still accepts connections, so a read request needs a timeout. */
+const READ_TIMEOUT_MS = 30_000;
+
 export interface ConnectionOptions {
   readonly data?: string;
   readonly url?: string;
@@ -42,14 +45,14 @@ export class NotRunningError extends Error {
  */
 export function findSlipway(options: ConnectionOptions, environment: Environment, folder: string): Found {
   const token = options.token ?? environment["SLIPWAY_TOKEN"] ?? "";
-  const access = token === "" ? {} : { token };
+  const common = { readTimeoutMs: READ_TIMEOUT_MS, ...(token !== "" && { token }) };
   const named = namedAddress(options, environment);
   const dataDirectory = dataDirectoryOf(options, environment, folder);
   const { control, pid, token: own, waitsFor } = readRunFacts(dataDirectory) ?? {};
   const atPort = portAddress(options);
   const isItsPort = atPort !== undefined && atPort === control && pid !== undefined && isAlive(pid);
   if (named !== undefined && !isItsPort)
-    return { client: new SlipwayClient({ url: named, ...access }), url: named, isHere: named === atPort };
+    return { client: new SlipwayClient({ url: named, ...common }), url: named, isHere: named === atPort };
   if (waitsFor !== undefined && pid !== undefined && isAlive(pid))
     throw new DatabaseError(
       "database_away",
@@ -59,7 +62,7 @@ export function findSlipway(options: ConnectionOptions, environment: Environment
   if (control === undefined || pid === undefined)
     throw new NotRunningError(`Slipway is not running on ${dataDirectory}.`);
   return {
-    client: new SlipwayClient({ url: control, pid, ...(own === undefined ? {} : { token: own }), ...access }),
+    client: new SlipwayClient({ url: control, pid, ...(own === undefined ? {} : { token: own }), ...common }),
     url: control,
     isHere: true,
   };

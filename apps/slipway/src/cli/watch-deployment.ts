@@ -133,6 +133,11 @@ async function readPatiently(
       return detail;
     } catch (error) {
       if (error instanceof SlipwayError && error.code === "not_found") return undefined;
+      // The deployment continues on a slow server, so a timeout must not report it as failed.
+      if (error instanceof SlipwayError && error.code === "no_response") {
+        if (signal.aborted) return undefined;
+        continue;
+      }
       const outage = outageIn(error);
       if (outage === undefined && !isNotRunning(error)) throw error;
       if (signal.aborted) return undefined;

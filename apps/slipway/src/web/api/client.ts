@@ -38,6 +38,8 @@ export interface ClientOptions {
    * the request.
    */
   readonly pid?: number;
+  /** The timeout of GET requests, except streams. A request that exceeds it fails with the code "no_response". Default: none. */
+  readonly readTimeoutMs?: number;
   readonly fetch?: typeof fetch;
 }
 
@@ -453,8 +455,20 @@ export class SlipwayClient {
   }
 
   async #ask<Answer>(method: string, to: string, request: Request = {}): Promise<Answer> {
-    const response = await this.#send(method, to, request);
-    return (response.status === 204 ? undefined : await response.json()) as Answer;
+    const ms = method === "GET" ? this.#options.readTimeoutMs : undefined;
+    const timeout = ms === undefined ? undefined : AbortSignal.timeout(ms);
+    try {
+      const response = await this.#send(method, to, request, {}, timeout);
+      return (response.status === 204 ? undefined : await response.json()) as Answer;
+    } catch (error) {
+      if (ms === undefined || timeout?.aborted !== true) throw error;
+      throw new SlipwayError({
+        detail: `Slipway did not respond within ${ms / 1000} seconds.`,
+        status: 504,
+        code: "no_response",
+        hint: "Check whether the server is suspended or overloaded, and then retry.",
+      });
+    }
   }
 
   async #send(

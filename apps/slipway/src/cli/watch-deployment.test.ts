@@ -1,0 +1,15 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { CommandContext } from "./command-context.ts";
+import { CommandHarness } from "./testing/command-harness.ts";
+import { watchDeployment } from "./watch-deployment.ts";
+
+it("deploy keeps waiting after a read request times out", async (test) => {
+  await using harness = await CommandHarness.open();
+  const id = await harness.api.world.deploy();
+  const context = new CommandContext(harness.caller(), { json: true });
+  const detail = await context.client.deployment(id);
+  test.mock.method(AbortSignal, "timeout", () => AbortSignal.abort(), { times: 1 });
+  assert.equal(await watchDeployment(context, detail), 0);
+});
