@@ -152,8 +152,8 @@ export const FAILURES = {
     isRetryable: true,
   },
   no_region: {
-    meaning: "slipway.json specifies a region that does not exist.",
-    hint: "Use one of the regions listed in the error message.",
+    meaning: "The deployment uses a region that is not configured.",
+    hint: "Use one of the regions listed in the error message, or restore the region.",
     isRetryable: false,
   },
   region_unhealthy: {

@@ -9,3 +9,8 @@ export function missingRegionsOf(regions: readonly Region[], planned: readonly s
 export function missingRegionText(deployment: string): string {
   return `the region is not configured, so Slipway does not serve ${deployment} there. Add the region to the configuration, or deploy to another region`;
 }
+
+/** Explains why a deployment's workers are unavailable. The text has no final period. */
+export function unavailableWorkersText(deployment: string, workers: readonly string[]): string {
+  return `Slipway does not run the workers of ${deployment} (${workers.join(", ")}), because its first region is not configured. Restore the region, or deploy with a different first region`;
+}

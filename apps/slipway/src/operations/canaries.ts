@@ -125,7 +125,7 @@ export class Canaries {
       .where("deployment.id", "=", deployment)
       .executeTakeFirst();
     if (row === undefined) throw new RefusedError("not_found", `There is no deployment ${deployment}.`);
-    const view = canaryView(row, this.#core.clock.now());
+    const view = canaryView(row, this.#core.clock.now(), this.#core.regions);
     if (view === undefined) throw new RefusedError("conflict", `${deployment} has no canary rollout.`);
     return { ...row, view };
   }

@@ -10,6 +10,7 @@ import {
   type RegionEvidence,
 } from "../model/canary.ts";
 import { UNDER_WAY, type DeploymentStatus } from "../model/deployment-status.ts";
+import type { Region } from "../model/interfaces/region.ts";
 import { GAP_MS_MAX } from "./canary-samples.ts";
 
 export type CanaryAction = "promote" | "pause" | "resume" | "abort";
@@ -51,7 +52,11 @@ interface Row {
   readonly canary: string | null;
 }
 
-export function canaryView({ id, status, canary: text }: Row, now: number): CanaryView | undefined {
+export function canaryView(
+  { id, status, canary: text }: Row,
+  now: number,
+  regions: readonly Region[],
+): CanaryView | undefined {
   const canary = parseCanary(text);
   if (canary === undefined) return undefined;
   // A cancellation, a deletion or a killed workflow changes only the deployment's status.
@@ -68,7 +73,7 @@ export function canaryView({ id, status, canary: text }: Row, now: number): Cana
   const isRunning = state === "running";
   return {
     deployment: id,
-    ...stateOf(canary, now),
+    ...stateOf(canary, now, regions),
     ...(baseline !== undefined && { baseline }),
     percent: (isRunning ? splitOf(id, canary)?.percent : undefined) ?? {},
     steps: steps.map(({ region, percent, durationMs, measuredMs, startedAt, evidence }, index) => ({
@@ -90,11 +95,17 @@ function statusOf({ state, current, steps }: Canary, index: number): CanaryStepV
   return state === "running" ? "running" : "ended";
 }
 
-function stateOf(canary: Canary, now: number): Pick<CanaryView, "state" | "summary"> {
+function stateOf(
+  canary: Canary,
+  now: number,
+  regions: readonly Region[],
+): Pick<CanaryView, "state" | "summary"> {
   const { state, pausedBy, reason = "The rollout starts when the deployment is healthy." } = canary;
   const step = canary.steps[canary.current];
   if (state !== "running" || step === undefined) return { state, summary: reason };
-  const share = `The canary receives ${step.percent}% of the requests in ${step.region}.`;
+  const share = regions.some(({ name }) => name === step.region)
+    ? `The canary receives ${step.percent}% of the requests in ${step.region}.`
+    : `The canary receives no requests in ${step.region}, because the region is not configured.`;
   const details = canary.problem === undefined ? share : `${canary.problem} ${share}`;
   if (pausedBy !== undefined) return { state: "paused", summary: `Paused by ${pausedBy}. ${details}` };
   if (canary.problem !== undefined) return { state: "waiting", summary: details };

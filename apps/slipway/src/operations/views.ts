@@ -7,12 +7,11 @@ import type { RequestRow } from "../database/requests.ts";
 import type { ActivationTable, DeploymentTable, EnvironmentTable } from "../database/tables.ts";
 import { isDeploymentOf } from "../model/deployment-id.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
-import { RUNNING, UNDER_WAY, type DeploymentStatus } from "../model/deployment-status.ts";
+import { UNDER_WAY, type DeploymentStatus } from "../model/deployment-status.ts";
 import { differences, type Difference, type Version } from "../model/differences.ts";
 import { FAILURES, type FailureCode } from "../model/failure-codes.ts";
 import { canRollBackTo, possibleActions, type DeploymentAction } from "../model/gate.ts";
 import type { Instance, InstanceTrouble, WorkerReadiness } from "../model/interfaces/region.ts";
-import { missingRegionsOf, missingRegionText } from "../model/missing-regions.ts";
 import { readinessFieldsOf } from "../model/patch/worker-readiness.ts";
 import { parsePlan, type Plan } from "../model/plan.ts";
 import { isInScope, type Scope } from "../model/scope.ts";
@@ -23,6 +22,7 @@ import { canaryView, type CanaryView } from "./canary-view.ts";
 import { RefusedError, type Core } from "./core.ts";
 import { factsOf, historyOf, rollbackTargetsOf } from "./deployment-facts.ts";
 import { findPlace, type Place } from "./places.ts";
+import { regionReportOf } from "./region-report.ts";
 import { requestsInFlight, switchViews, waitsFor, type RequestView } from "./request-views.ts";
 import { revisionOf } from "./revision.ts";
 import { troubleOf, type WorkflowTrouble } from "./workflow-trouble.ts";
@@ -60,6 +60,8 @@ export interface EnvironmentView {
   };
   /** The live deployment's regions that are no longer configured. */
   readonly missingRegions?: readonly string[];
+  /** The live deployment's workers that Slipway cannot run, because the deployment's first region is missing. */
+  readonly unavailableWorkers?: readonly string[];
   /** The notes of the live deployment. See `DeploymentDetail`. */
   readonly notes?: readonly string[];
   /** The newest deployment, regardless of its outcome. */
@@ -273,10 +275,8 @@ export class Views {
       const own = domains.filter(({ environmentId }) => environmentId === row.id).map(({ host }) => host);
       const { heldUpTo: upTo, heldBy, heldAt, heldReason } = row;
       const held = { upTo: upTo ?? 0, actor: heldBy ?? "", at: heldAt ?? 0, ...given("reason", heldReason) };
-      const missingRegions = row.isStopped === 1 ? [] : this.#missingRegions(live);
-      const notes = this.#notesOf(live?.id ?? "", missingRegions);
       const canary = relevant
-        .map((each) => canaryView(each, this.#core.clock.now()))
+        .map((each) => canaryView(each, this.#core.clock.now(), this.#core.regions))
         .findLast((each) => each !== undefined && each.actions.length > 0);
       const view = {
         id: row.id,
@@ -285,8 +285,7 @@ export class Views {
         revision: revisionOf(row, live?.liveAt ?? null, requests.get(row.id) ?? []),
         isStopped: row.isStopped === 1,
         instances: this.#instancesOf(live?.id),
-        ...(notes.length === 0 ? {} : { notes }),
-        ...(missingRegions.length > 0 && { missingRegions }),
+        ...(live && regionReportOf(this.#core.regions, live)),
         ...given("live", row.liveId),
         ...given("awaited", row.replacingId),
         ...given("liveNumber", live?.number ?? null),
@@ -309,18 +308,6 @@ export class Views {
     const ofWorker = all.find((each) => each.worker !== undefined && each.trouble !== undefined)?.trouble;
     const trouble = troubles.find(({ kind }) => kind === "end") ?? (healthy === 0 ? troubles[0] : ofWorker);
     return { all: instances.length, healthy, ...(trouble && { trouble }) };
-  }
-
-  #notesOf(deployment: string, missingRegions: readonly string[]): readonly string[] {
-    return [
-      ...missingRegions.map((region) => `${region}: ${missingRegionText(deployment)}.`),
-      ...this.#core.regions.flatMap((region) => region.notes?.().get(deployment) ?? []),
-    ];
-  }
-
-  /** A region that was renamed or removed reports nothing, so its deployments would otherwise look healthy. */
-  #missingRegions(row: DeploymentRow | undefined): readonly string[] {
-    return missingRegionsOf(this.#core.regions, parsePlan(row?.plan ?? null)?.regions ?? []);
   }
 
   #placed(deployment: string | undefined): readonly PlacedInstance[] {
@@ -370,8 +357,7 @@ export class Views {
     const earlierProject = await this.#earlierProject(row);
     const plan = parsePlan(row.plan);
     const instances = this.#placed(id);
-    const isInUse = row.liveId === id || RUNNING.includes(row.status);
-    const notes = this.#notesOf(id, isInUse ? this.#missingRegions(row) : []);
+    const { notes } = regionReportOf(this.#core.regions, row);
     const workers = plan?.workers?.map(({ name, count }) => ({
       name,
       count,
@@ -387,7 +373,7 @@ export class Views {
         ...given("note", note === "" ? null : note),
       })),
       regions: plan?.regions ?? [],
-      ...(notes.length === 0 ? {} : { notes }),
+      ...(notes && { notes }),
       ...given("image", plan?.image ?? null),
       instances: instances.filter(({ worker }) => worker === undefined),
       ...(workers === undefined ? {} : { workers }),
@@ -494,7 +480,7 @@ export class Views {
       .selectAll("deployment")
       .select(["environment.name as environment", "environment.liveId", "environment.replacingId"])
       .select(["project.name as project", "project.id as projectId", "project.earlierId"])
-      .select(["environment.isHandingOver", "project.deletionId"]);
+      .select(["environment.isHandingOver", "environment.isStopped", "project.deletionId"]);
     return this.#scope === undefined ? all : all.where("project.name", "in", this.#scope);
   }
 
@@ -529,7 +515,7 @@ export class Views {
       ...given("liveAt", row.liveAt),
       ...given("removeAt", row.removeAt),
       ...given("supersededBy", row.supersededBy),
-      ...given("canary", canaryView(row, this.#core.clock.now()) ?? null),
+      ...given("canary", canaryView(row, this.#core.clock.now(), this.#core.regions) ?? null),
       ...(row.failureCode === null ? {} : { failure: failureView(row, row.failureCode) }),
       ...(queued === undefined
         ? {}
@@ -544,6 +530,7 @@ type DeploymentRow = Selectable<DeploymentTable> & {
   readonly liveId: string | null;
   readonly replacingId: string | null;
   readonly isHandingOver: number;
+  readonly isStopped: number;
   readonly projectId: string;
   readonly earlierId: string | null;
   readonly deletionId: string | null;

@@ -9,14 +9,15 @@ import { RUNNING } from "../model/deployment-status.ts";
 import { reasonOf } from "../model/error-reason.ts";
 import { isHealthyStatus } from "../model/healthy-status.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
-import type { Address, Region } from "../model/interfaces/region.ts";
+import type { Address } from "../model/interfaces/region.ts";
+import { missingRegionsOf } from "../model/missing-regions.ts";
 import { clusterTermsOf, ownCommand, parsePlan, termsOf, type Plan } from "../model/plan.ts";
 import { PRODUCTION } from "../model/production.ts";
 import { readVariables } from "./desired-state.ts";
 import { warningsAfterStart, warningsBeforeStart } from "./image-warnings.ts";
 import { shownStep, type Machine } from "./machine.ts";
 import { isInterruption, requireFirst, standing, whileFirst, type Claim } from "./precedence.ts";
-import { regionNamed, untilAbandonedStopped } from "./regions.ts";
+import { regionNamed, untilAbandonedStopped, waitsForRegions } from "./regions.ts";
 import { inReleaseTurn, type RunCommand } from "./release-turn.ts";
 import { STORE_RETRY, storeFailure, waitingForStore } from "./store-patience.ts";
 
@@ -175,14 +176,20 @@ export function fetchArtifact(
  * Unpacks the artifact, and fails immediately if the store is unavailable. Waiting would block all other traffic switches in
  * the environment.
  */
-export async function unpack(machine: Machine, deployment: string, attempt: number): Promise<void> {
-  await prepare(machine, deployment, attempt).catch((error: unknown) => {
+export async function unpack(
+  machine: Machine,
+  deployment: string,
+  attempt: number,
+  claim?: Claim,
+): Promise<void> {
+  await prepare(machine, deployment, attempt, claim).catch((error: unknown) => {
     throw error instanceof StoreUnavailableError ? storeFailure(error) : error;
   });
 }
 
 /** Creates the deployment's directory or pulls its image. For a large application, this takes longer than starting it. */
-async function prepare({ database, regions }: Machine, deployment: string, attempt: number): Promise<void> {
+async function prepare(machine: Machine, deployment: string, attempt: number, claim?: Claim): Promise<void> {
+  const { database, regions } = machine;
   const row = await database.read
     .selectFrom("deployment")
     .select(["plan", "environmentId"])
@@ -191,8 +198,10 @@ async function prepare({ database, regions }: Machine, deployment: string, attem
   const plan = parsePlan(row?.plan ?? null);
   if (row === undefined || plan === undefined) throw gone(deployment);
   const version = { deployment, artifact: plan.artifact, files: row.environmentId, ...imageOf(plan) };
+  const canWait = attempt < PULL_ATTEMPTS_MAX && (await waitsForRegions(machine, deployment));
+  const needed = neededRegions(machine, plan, claim).map((name) => regionNamed(regions, name, { canWait }));
   try {
-    await Promise.all(plan.regions.map((name) => regionNamed(regions, name).prepare(version)));
+    await Promise.all(needed.map((region) => region.prepare(version)));
   } catch (error) {
     if (plan.image === undefined || error instanceof TerminalError || attempt < PULL_ATTEMPTS_MAX)
       throw error;
@@ -201,13 +210,20 @@ async function prepare({ database, regions }: Machine, deployment: string, attem
   }
 }
 
+/** Returns the names of the regions in which the deployment must start. */
+function neededRegions({ regions }: Machine, plan: Plan, claim: Claim | undefined): readonly string[] {
+  const missing = claim?.skipsMissingRegions === true ? missingRegionsOf(regions, plan.regions) : [];
+  const remaining = plan.regions.filter((name) => !missing.includes(name));
+  return remaining.length === 0 ? plan.regions : remaining;
+}
+
 /** Adds the deployment's instances to the desired state, if there is capacity for them. */
 async function start(machine: Machine, claim: Claim, { attempt, signal }: StepContext): Promise<void> {
   const { database, clock, desired } = machine;
   const { deployment } = claim.request;
   // Unpack first, so that the time spent unpacking does not count toward the health timeout.
   await whileFirst(machine, claim, signal, async () => {
-    await unpack(machine, deployment, attempt);
+    await unpack(machine, deployment, attempt, claim);
     await untilAbandonedStopped(machine, claim.environment, deployment);
   });
   await database.change(async (change) => {
@@ -285,14 +301,20 @@ async function untilHealthy(ctx: Context, machine: Machine, claim: Claim, plan: 
   const waits = plan.regions.map(async (name) => {
     const isDispensable = (): boolean =>
       failuresMax > 0 &&
-      plan.regions.every(
-        (other) => other === name || isServedIn(regionNamed(machine.regions, other), deployment),
-      );
+      plan.regions.every((other) => other === name || isServedIn(machine, other, deployment));
     try {
       await shownStep(ctx, machine, { deployment, name: `healthy ${name}`, describe: addressText }, (step) =>
-        whileFirst(machine, claim, step.signal, (signal) =>
-          regionNamed(machine.regions, name).whenHealthy(deployment, signal, isDispensable),
-        ),
+        whileFirst(machine, claim, step.signal, async (signal) => {
+          // A skipped region keeps its step, so that replay does not depend on the configuration.
+          if (!neededRegions(machine, plan, claim).includes(name)) return null;
+          const canWait = await waitsForRegions(machine, deployment);
+          signal.throwIfAborted();
+          return regionNamed(machine.regions, name, { canWait }).whenHealthy(
+            deployment,
+            signal,
+            isDispensable,
+          );
+        }),
       );
     } catch (error) {
       failures += 1;
@@ -302,12 +324,15 @@ async function untilHealthy(ctx: Context, machine: Machine, claim: Claim, plan: 
   await Promise.all(waits);
 }
 
-function isServedIn(region: Region, deployment: string): boolean {
-  return region.list().some((each) => each.deployment === deployment && each.status === "healthy");
+function isServedIn({ regions }: Machine, name: string, deployment: string): boolean {
+  const instances = regions.find((region) => region.name === name)?.list() ?? [];
+  return instances.some((each) => each.deployment === deployment && each.status === "healthy");
 }
 
-function addressText({ host, port }: Address): string {
-  return `${host}:${port}`;
+function addressText(address: Address | null): string {
+  return address === null
+    ? "skipped, because the region is not configured"
+    : `${address.host}:${address.port}`;
 }
 
 /**

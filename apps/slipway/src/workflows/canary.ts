@@ -16,6 +16,7 @@ import { transition, type DeploymentFailure } from "../database/transition.ts";
 import { stepsText } from "../model/canary-settings.ts";
 import { advanceCanary, dueAt, endCanary, evidenceOf, stepsOf, type Canary } from "../model/canary.ts";
 import { UNDER_WAY } from "../model/deployment-status.ts";
+import { missingRegionsOf } from "../model/missing-regions.ts";
 import { parsePlan } from "../model/plan.ts";
 import { PRODUCTION } from "../model/production.ts";
 import { instanceProblem, RECHECK_MS } from "./canary-health.ts";
@@ -83,9 +84,11 @@ async function decide(machine: Machine, deployment: string): Promise<Decision> {
   const isReplaced = row.replacingId !== null;
   if (row.isStopped === 1 || (row.liveStatus === "stopped" && !isReplaced))
     return skip("the live version is not running");
+  const liveRegions = parsePlan(row.livePlan)?.regions ?? [];
+  if (missingRegionsOf(machine.regions, liveRegions).length === liveRegions.length)
+    return skip("none of the live version's regions is configured");
   if (isReplaced || (plan.settings.keepsFiles ?? (await keepsFiles(machine, baseline, environmentId))))
     throw unavailable(`${baseline} keeps persistent files, so two versions cannot run concurrently`);
-  const liveRegions = parsePlan(row.livePlan)?.regions ?? [];
   const regions = plan.regions.filter((region) => liveRegions.includes(region));
   if (regions.length === 0) throw unavailable(`${baseline} runs in none of the regions of the new version`);
   await store({ state: "pending", steps: stepsOf(settings, regions), baseline });

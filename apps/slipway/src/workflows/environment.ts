@@ -366,7 +366,8 @@ async function stopReady({ database, desired, clock }: Machine, deployment: stri
 async function revive(ctx: ObjectContext, machine: Machine, live: string): Promise<void> {
   const { database, desired, clock } = machine;
   const request = { id: `revive:${live}`, kind: "wake", deployment: live, actor: "slipway" } as const;
-  const claim = { environment: ctx.key, request };
+  // The version may have been serving requests without a missing region until it was stopped.
+  const claim = { environment: ctx.key, request, skipsMissingRegions: true };
   try {
     await bringUp(ctx, machine, claim);
   } catch (error) {

@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { setImmediate } from "node:timers/promises";
 
+import { FAILURES } from "../model/failure-codes.ts";
+import { CanaryWorld } from "../testing/canary-world.ts";
 import { World } from "../testing/world.ts";
 
 const PREVIEW = "shop-next.localhost";
@@ -31,6 +34,8 @@ describe("a deployment in a region that is no longer configured", () => {
       world.environments.wake(environmentId, { actor: "ada" }).catch((error) => (failure = error));
       await world.advance("5s");
       assert.match(failure?.message, /Unknown region "fra"/);
+      assert.equal(failure.code, "no_region");
+      assert.match(FAILURES.no_region.hint, /or restore the region/);
 
       await renameFirstRegion(world, "fra");
       assert.equal(routes.get(PREVIEW).state, undefined);
@@ -65,5 +70,120 @@ describe("a deployment in a region that is no longer configured", () => {
     const next = await world.deploy();
     const { deployment, state } = world.machine.edge.routes.get("shop.localhost");
     assert.deepEqual([deployment, state], [next, undefined]);
+  });
+
+  for (const [regions, expected] of [
+    [["fra", "iad"], ["mail"]],
+    [["iad", "fra"], undefined],
+  ])
+    it(`reports ${expected ?? "no worker"} as unavailable if it runs in ${regions.join(" and ")}`, async () => {
+      await using world = await World.open();
+      world.machine.builder.settings = { regions };
+      world.machine.builder.workers = [
+        { name: "mail", start: "node mail.js", count: 1 },
+        { name: "disabled", start: "node disabled.js", count: 0 },
+      ];
+      const live = await world.deploy();
+      await renameFirstRegion(world, "renamed");
+      assert.deepEqual((await world.production()).unavailableWorkers, expected);
+      const { notes } = await world.views.deployment(live);
+      assert.equal(/does not run the workers/.test(notes.join(" ")), expected !== undefined);
+      assert.deepEqual(world.machine.regions[1].workers, expected === undefined ? [`${live} mail`] : []);
+    });
+
+  it("has no note if its environment has been stopped", async () => {
+    await using world = await World.open();
+    const live = await world.deploy();
+    const stopped = world.environments.stop((await world.production()).id, "ada");
+    await world.advance("15s");
+    await stopped;
+    await renameFirstRegion(world, "renamed");
+    assert.equal((await world.production()).notes, undefined);
+    assert.equal((await world.views.deployment(live)).notes, undefined);
+  });
+
+  it("waits for the region if it is new, and shows the cause", async () => {
+    await using world = await World.open();
+    const [fra, iad] = world.machine.regions;
+    world.machine.builder.settings = { regions: ["fra", "iad"] };
+    const next = await world.begin();
+    for (const region of [fra, iad]) region.slow.add(next);
+    await world.advance("5s");
+    await renameFirstRegion(world, "mistyped");
+    await world.restart();
+    await world.advance("30s");
+    const { status, notes } = await world.views.deployment(next);
+    assert.equal(status, "deploying");
+    assert.match(notes[0], /^fra: the region is not configured/);
+
+    for (const region of [fra, iad]) region.slow.clear();
+    await renameFirstRegion(world, "fra");
+    await world.restart();
+    await world.advance("5m");
+    assert.equal(await world.statusOf(next), "ready");
+  });
+
+  it("fails without an unhandled rejection if the region disappears while it is restarting", async (test) => {
+    const onRejection = test.mock.fn();
+    process.on("unhandledRejection", onRejection);
+    test.after(() => process.off("unhandledRejection", onRejection));
+    await using world = await World.open();
+    const preview = await world.deploy({ environment: "next" });
+    await world.advance("2h");
+    await world.look();
+    world.machine.regions[0].slow.add(preview);
+    await world.environments.wakeForRequest(preview);
+    await world.advance("1s");
+    assert.equal(await world.statusOf(preview), "deploying");
+    await renameFirstRegion(world, "renamed");
+    await world.restart();
+    await world.advance("5s");
+    const { status, failure } = await world.views.deployment(preview);
+    assert.deepEqual([status, failure.code], ["stopped", "no_region"]);
+    await setImmediate();
+    assert.equal(onRejection.mock.callCount(), 0);
+  });
+
+  it("restarts in its remaining region after a failed replacement", async () => {
+    await using world = await World.open();
+    const iad = world.machine.regions[1];
+    world.machine.builder.settings = { regions: ["fra", "iad"] };
+    const live = await world.deploy();
+    await renameFirstRegion(world, "renamed");
+    world.machine.builder.settings = { regions: ["iad"], keepsFiles: true };
+    const next = await world.begin();
+    iad.broken.set(next, "exit code 1");
+    await world.advance("30s");
+    assert.deepEqual([await world.statusOf(next), await world.statusOf(live)], ["failed", "ready"]);
+    assert.ok(iad.history.some((running) => running.includes(next) && !running.includes(live)));
+    assert.deepEqual(
+      [iad.running, world.machine.edge.routes.get("shop.localhost").state],
+      [[live], undefined],
+    );
+  });
+
+  it("is replaced without a canary if all its regions are missing", async () => {
+    await using world = await World.open();
+    const own = new CanaryWorld(world);
+    await own.deployFirst();
+    await renameFirstRegion(world, "renamed");
+    const next = await world.deploy();
+    assert.equal(own.live, next);
+    assert.match(
+      (await own.view(next)).summary,
+      /skipped, because none of the live version's regions is configured/,
+    );
+  });
+
+  it("does not report a share of requests in that region if it is a canary", async () => {
+    await using world = await World.open();
+    const own = new CanaryWorld(world);
+    await own.deployFirst();
+    const next = await world.deploy();
+    await renameFirstRegion(world, "renamed");
+    assert.match(
+      (await own.view(next)).summary,
+      /receives no requests in fra, because the region is not configured/,
+    );
   });
 });

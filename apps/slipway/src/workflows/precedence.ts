@@ -13,6 +13,8 @@ import type { Machine } from "./machine.ts";
 export interface Claim {
   readonly environment: string;
   readonly request: ActivationRequest;
+  /** If true, the deployment starts without its missing regions, provided that one region remains. */
+  readonly skipsMissingRegions?: boolean;
 }
 
 export interface Condition {

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { it } from "node:test";
 
+import { listen } from "../../network/listen.ts";
 import { runCommandLine } from "../program.ts";
 import { CommandHarness } from "../testing/command-harness.ts";
 
@@ -62,4 +64,68 @@ it("doctor does not show a skipped database check as passed", async () => {
   );
   const { output } = await harness.run("doctor", `--data=${folder.path}`, "--applications=images");
   assert.match(output, /^- database .* was not checked/m);
+});
+
+/** Runs doctor on a data directory that this process holds, and returns its findings by subject. */
+async function findingsOf(harness: CommandHarness, control: string | undefined, ...flags: string[]) {
+  const { folder } = harness;
+  writeFileSync(folder.file("run.json"), JSON.stringify({ pid: process.pid, startedAt: "", control }));
+  const { output } = await harness.run(
+    "doctor",
+    "--json",
+    `--data=${folder.path}`,
+    "--applications=images",
+    ...flags,
+  );
+  return Object.fromEntries(JSON.parse(output).map((finding) => [finding.subject, finding]));
+}
+
+it("doctor and status report workers whose region is no longer configured", async () => {
+  await using harness = await CommandHarness.open();
+  const { world, url } = harness.api;
+  world.machine.builder.settings = { regions: ["fra", "iad"] };
+  world.machine.builder.workers = [{ name: "mail", start: "node mail.js", count: 1 }];
+  await world.deploy();
+  Object.assign(world.machine.regions[0], { name: "renamed", list: () => [] });
+  const { workers } = await findingsOf(harness, url);
+  assert.equal(workers.isFine, false);
+  assert.match(workers.text, /does not run the workers of \S+ \(mail\)/);
+  harness.isTerminal = true;
+  assert.match((await harness.run("status")).output, /live, workers unavailable/);
+});
+
+it("doctor skips the region check while Slipway is starting", async () => {
+  await using harness = await CommandHarness.open();
+  const { regions } = await findingsOf(harness, undefined);
+  assert.deepEqual([regions.isFine, regions.isSkipped], [true, true]);
+});
+
+it("doctor reports that it does not use --url and --token", async () => {
+  await using harness = await CommandHarness.open();
+  const { url } = harness.api;
+  assert.equal((await findingsOf(harness, url))["remote server"], undefined);
+  for (const flag of [`--url=${url}`, "--token=unused"])
+    assert.match(
+      (await findingsOf(harness, url, flag))["remote server"].text,
+      /does not use --url or --token/,
+    );
+});
+
+it("doctor and status fail if the server does not respond", async (test) => {
+  await using harness = await CommandHarness.open();
+  // Every timeout expires as soon as the server has received the request.
+  let timeout = new AbortController();
+  test.mock.method(AbortSignal, "timeout", () => (timeout = new AbortController()).signal);
+  await using server = createServer((request) => {
+    timeout.abort();
+    request.socket.destroy();
+  });
+  const url = `http://127.0.0.1:${await listen(server, 0, "127.0.0.1")}`;
+  const { regions } = await findingsOf(harness, url);
+  assert.deepEqual(
+    [regions.isFine, regions.text],
+    [false, "not checked: Slipway did not respond within 30 seconds."],
+  );
+  const { code, errors } = await harness.run("status", "--json", `--url=${url}`);
+  assert.deepEqual([code, JSON.parse(errors).code], [1, "no_response"]);
 });

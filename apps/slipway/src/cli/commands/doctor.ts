@@ -8,7 +8,7 @@ import type { Command } from "commander";
 
 import { buildahVersion, describeBuildah } from "../../builders/dockerfile/buildah-version.ts";
 import { reasonOf } from "../../model/error-reason.ts";
-import { missingRegionText } from "../../model/missing-regions.ts";
+import { missingRegionText, unavailableWorkersText } from "../../model/missing-regions.ts";
 import { listen } from "../../network/listen.ts";
 import { readConfig, type Config, type GivenSettings } from "../../platform/config.ts";
 import { isAlive, readRunFacts, type RunFacts } from "../../platform/data-lock.ts";
@@ -16,7 +16,7 @@ import type { Finding } from "../../platform/examine-connectors.ts";
 import { findRows } from "../../platform/rows/whereabouts.ts";
 import { reportBackups } from "../../text/backup-report.ts";
 import type { CommandContext } from "../command-context.ts";
-import { findSlipway } from "../connection.ts";
+import { findSlipway, NotRunningError } from "../connection.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Runner } from "../runner.ts";
 
@@ -82,6 +82,7 @@ async function examine(context: CommandContext): Promise<readonly Finding[]> {
   const visitors = async (): Promise<Finding> =>
     (await isServing(dataDirectory)) ? edge : freePort("visitors", edgePort);
   return [
+    ...findUnusedOptions(context, dataDirectory),
     ...(await findBuildTools(config)),
     freeSpace(dataDirectory),
     ...(await findDatabase(config, isRunning)),
@@ -93,6 +94,13 @@ async function examine(context: CommandContext): Promise<readonly Finding[]> {
       : { subject: "Slipway", isFine: true, text: `not running on ${dataDirectory}` },
     ...(isRunning ? [] : [await visitors(), await freePort("commands", controlPort)]),
   ];
+}
+
+/** Every command accepts --url and --token, but this command checks only the local machine. */
+function findUnusedOptions({ options }: CommandContext, dataDirectory: string): readonly Finding[] {
+  if (options.url === undefined && options.token === undefined) return [];
+  const text = `doctor does not use --url or --token. It checks this machine and ${dataDirectory}`;
+  return [{ subject: "remote server", isFine: true, isSkipped: true, text }];
 }
 
 function describeProcess({ pid, control }: RunFacts): string {
@@ -131,15 +139,28 @@ async function findRegionProblems({ caller }: CommandContext, data: string): Pro
     );
     const unserved = (await client.projects())
       .flatMap(({ environments }) => environments)
-      .flatMap(({ live = "", missingRegions = [] }) =>
-        missingRegions.map((name) => ({
+      .flatMap(({ live = "", missingRegions = [], unavailableWorkers }) => [
+        ...missingRegions.map((name) => ({
           subject: `region ${name}`,
           isFine: false,
           text: missingRegionText(live),
         })),
-      );
+        ...(unavailableWorkers === undefined
+          ? []
+          : [{ subject: "workers", isFine: false, text: unavailableWorkersText(live, unavailableWorkers) }]),
+      ]);
     return [...lagging, ...unserved];
   } catch (error) {
+    // The process holds the data directory but has no API, because it is starting or running an offline backup or restore.
+    if (error instanceof NotRunningError)
+      return [
+        {
+          subject: "regions",
+          isFine: true,
+          isSkipped: true,
+          text: "not checked, because Slipway is not accepting requests yet",
+        },
+      ];
     return [{ subject: "regions", isFine: false, text: `not checked: ${reasonOf(error)}` }];
   }
 }

@@ -123,7 +123,15 @@ async function showAll(context: CommandContext): Promise<void> {
 
 function stateOf(
   { deletion }: ProjectView,
-  { live, isStopped, awaited, instances, held, missingRegions }: ProjectView["environments"][number],
+  {
+    live,
+    isStopped,
+    awaited,
+    instances,
+    held,
+    missingRegions,
+    unavailableWorkers,
+  }: ProjectView["environments"][number],
   now: number,
 ): string {
   if (deletion !== undefined) return `deletion due ${formatWhen(deletion.dueAt, now)}`;
@@ -133,6 +141,7 @@ function stateOf(
   if (instances.trouble !== undefined) return troubleWords(instances.trouble);
   // Having no instances is normal for an idle preview, unless a missing region prevents it from starting.
   if (instances.healthy === 0 && (instances.all > 0 || missingRegions !== undefined)) return "not responding";
+  if (unavailableWorkers !== undefined) return "live, workers unavailable";
   return held === undefined ? "live" : "live, rolled back";
 }
 
