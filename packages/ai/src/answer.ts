@@ -31,6 +31,15 @@ const TOKEN = /^(text|reasoning)-(start|delta|end)$/;
 const WRITTEN_EARLY = /^(start|start-step|(text|reasoning|tool-input)-(start|delta|end))$/;
 const TOOL_CALL = /^tool-(input-(available|error)|output-|approval-)/;
 
+type Execution = { readonly signal: AbortSignal; readonly parts: readonly ModelPart[] };
+
+/**
+ * The model calls of this process whose result no answer has received yet. They are not stored in `Answer`, because a later
+ * attempt can adopt a step that is still running. The limit bounds the entries of answers that ended elsewhere.
+ */
+const executions = new Map<string, Execution>();
+const EXECUTIONS_MAX = 1_000;
+
 export class Answer implements Observer {
   readonly #ctx: Context;
   readonly #stream: string;
@@ -47,7 +56,7 @@ export class Answer implements Observer {
   #isStepNew = false;
   #hasCalledModel = false;
   #isInModelStep = false;
-  #execution: { readonly signal: AbortSignal; readonly parts: readonly ModelPart[] } | undefined;
+  #modelSteps = 0;
 
   constructor(ctx: Context, stream: string, tools: ToolSet, base: UIMessage, calls: List<UIMessageChunk>) {
     this.#calls = calls;
@@ -63,11 +72,17 @@ export class Answer implements Observer {
     this.#written.clear();
     this.#write({ type: "start-step" });
     this.#hasCalledModel = this.#isInModelStep = this.#isStepNew = true;
-    this.#execution = undefined;
+    this.#modelSteps++;
+  }
+
+  get #executionKey(): string {
+    return `${this.#ctx.invocationId} ${this.#modelSteps}`;
   }
 
   execution(step: StepContext, parts: readonly ModelPart[]): (part: ModelPart) => void {
-    this.#execution = { signal: step.signal, parts };
+    executions.set(this.#executionKey, { signal: step.signal, parts });
+    const [oldest = ""] = executions.keys();
+    if (executions.size > EXECUTIONS_MAX) executions.delete(oldest);
     const writer = step.stream<Item>(this.#stream);
     const calls = new Set<string>();
     let textId: string | undefined;
@@ -97,7 +112,10 @@ export class Answer implements Observer {
   }
 
   part(part: TextStreamPart<ToolSet>): void {
-    if (part.type === "start-step") this.#isInModelStep = false;
+    if (part.type === "start-step") {
+      this.#isInModelStep = false;
+      executions.delete(this.#executionKey);
+    }
     // `interrupt` closes a cancelled call, whose outcome is unknown.
     if (part.type === "tool-error" && part.error instanceof CancelledError) return;
     if (part.type === "finish-step" && part.finishReason !== "stop" && part.finishReason !== "tool-calls")
@@ -148,6 +166,7 @@ export class Answer implements Observer {
       for (const chunk of [{ type: "reset-step" } as const, ...kept]) this.#write(chunk);
       this.#chunks.push({ type: "start-step" }, ...kept);
     }
+    executions.delete(this.#executionKey);
     const message = await applyChunks(this.#base, this.#chunks);
     const closed = closeTools(message, `The answer ${isStopped ? "was stopped" : "failed"}.`);
     for (const [index, part] of closed.parts.entries())
@@ -157,8 +176,9 @@ export class Answer implements Observer {
   }
 
   #partial(): Array<NonNullable<ReturnType<typeof tokenChunk>>> {
-    if (!(this.#execution?.signal.reason instanceof CancelledError)) return [];
-    const chunks = this.#execution.parts.flatMap((part) => tokenChunk(part) ?? []);
+    const execution = executions.get(this.#executionKey);
+    if (!(execution?.signal.reason instanceof CancelledError)) return [];
+    const chunks = execution.parts.flatMap((part) => tokenChunk(part) ?? []);
     const ends = chunks.flatMap(({ type, id }) => {
       const end =
         type === "text-start" ? "text-end" : type === "reasoning-start" ? "reasoning-end" : undefined;

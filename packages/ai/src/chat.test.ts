@@ -308,7 +308,6 @@ describe("a chat", () => {
       const sent = send(tab);
       await until(async () => (await count()) > before);
       await tab.holdfast.stop("c1");
-      await busy.holdfast.stop("c1");
       await Promise.all([sent, answered]);
     };
     const stores = (expected: readonly string[]) =>
@@ -321,15 +320,15 @@ describe("a chat", () => {
   });
 
   it("loads and continues a history that exceeds the size limit of one list read", async () => {
-    const model = scriptedModel(["A"]);
+    const model = scriptedModel([], [], [], [], [], ["A"]);
     await using harness = await ChatHarness.open({ model });
     for (const id of ["a", "b", "c", "d", "e"]) {
       const message = { id, role: "user", parts: [{ type: "text", text: id }], metadata: id.repeat(4e6) };
-      await harness.engine.call(harness.chat.store, "c1", { id, type: "append", message });
+      await harness.engine.call(harness.chat.answer, "c1", { id, type: "append", message });
     }
     const message = { id: "f", role: "user", parts: [{ type: "text", text: "f" }] };
     await harness.engine.call(harness.chat.answer, "c1", { id: "f", type: "append", message });
-    assert.equal(model.doStreamCalls[0].prompt.length, 6);
+    assert.equal(model.doStreamCalls[5].prompt.length, 6);
     assert.deepEqual((await harness.tab()).shown, ["a", "b", "c", "d", "e", "f", "A"]);
   });
 
@@ -489,7 +488,7 @@ describe("the route", () => {
       [
         `${type} in another user's chat`,
         403,
-        { ...submit({}), type, submissions: [null], invocationId: "i", chatId: "c2" },
+        { ...submit({}), type, invocationId: "i", chatId: "c2" },
       ] as const,
   );
   for (const [what, status, body, type = "application/json"] of [

@@ -1,5 +1,7 @@
 /** Defines the virtual object of a chat. Its key is the ID of the chat. */
 import {
+  CancelledError,
+  event,
   object,
   shared,
   TerminalError,
@@ -23,7 +25,7 @@ import {
   type Open,
 } from "./chat-state.ts";
 import { DurableCall, type Settings, type StepsOptions } from "./durable.ts";
-import { entriesFor, messagesOf, missingEntries, storedAnswer } from "./history.ts";
+import { entriesFor, messagesOf, storedAnswer } from "./history.ts";
 import { chunksOf } from "./message-chunks.ts";
 import { checkSize, TOO_LARGE } from "./message-size.ts";
 import { libraryError } from "./provider-error.ts";
@@ -44,19 +46,25 @@ export type ChatSettingsFunction = (
 /** The return type of `chat`. Pass it to an endpoint or an embedded server, and to `chatRoute`. */
 export interface ChatDefinition extends Servable {
   readonly answer: HandlerRef<[chatId: string, submission: Submission], void>;
-  /** Stores the user's message without answering it, unless the history already has that message. */
-  readonly store: HandlerRef<[chatId: string, submission: Submission], void>;
   /** Stores an answer whose invocation has ended without storing it. Otherwise, it does nothing. */
   readonly recover: HandlerRef<[chatId: string, input?: undefined], void>;
   /** Returns a page of the history's entries, starting at the given index. An empty page marks the end. */
   readonly entries: HandlerRef<[chatId: string, from: number], UIMessage[]>;
   readonly latest: HandlerRef<[chatId: string, input?: undefined], Latest>;
-  /** Cancels the given invocation, or by default the answer that is in flight. */
-  readonly stop: HandlerRef<[chatId: string, invocationId?: string | undefined], void>;
+  /** Ends the answer that is in flight, and those that are queued behind it. */
+  readonly stop: HandlerRef<[chatId: string, input?: undefined], void>;
+  /** Cancels only the answer that is in flight. */
+  readonly cancel: HandlerRef<[chatId: string, input?: undefined], void>;
 }
 
 /** A retained journal would keep a copy of the messages for every page load. */
 const READ = { journalRetention: "0s" } as const;
+
+/**
+ * Tells the queued answers of a chat that they were stopped. Its payload and its key are the name of the chat's stream. A wait
+ * sees only the events since its invocation was created, so later answers are not affected.
+ */
+const STOPPED = event<string>("holdfast-ai/stopped", { key: (stream) => stream });
 
 /**
  * Defines a chat that stores its history and streams its answers.
@@ -69,13 +77,8 @@ export function chat(
   options: ExecutionOptions = {},
 ): ChatDefinition {
   const settingsOf = typeof settings === "function" ? settings : () => settings;
-  return object(name, options, {
+  const definition: ChatDefinition = object(name, options, {
     answer: (ctx: ObjectContext, submission: Submission) => answer(ctx, name, settingsOf, submission),
-    store: async (ctx: ObjectContext, input: Submission) => {
-      const submission = readSubmission(input);
-      const entries = await recoverHistory(ctx);
-      append(ctx, entries, missingEntries(submission, entries));
-    },
     recover: async (ctx: ObjectContext) => {
       if ((await ctx.state.get<Open>(OPEN)) !== undefined) await recoverHistory(ctx);
     },
@@ -101,11 +104,19 @@ export function chat(
         isUnfinished: unfinished?.version === version,
       };
     }),
-    stop: shared({}, async (ctx: SharedContext, invocationId?: string) => {
-      const id = invocationId ?? (await ctx.state.get<Open>(OPEN))?.invocationId;
-      if (id !== undefined) ctx.cancel(id);
+    // An answer sets `OPEN` before it checks for the event, and `cancel` reads `OPEN` after the event. One of them sees the other.
+    stop: shared({}, async (ctx: SharedContext) => {
+      ctx.emit(STOPPED, streamName(name, ctx.key));
+      // A cancelled answer cannot store its tool calls if its code is failing.
+      void ctx.send(definition.recover, ctx.key);
+      await ctx.call(definition.cancel, ctx.key);
+    }),
+    cancel: shared({}, async (ctx: SharedContext) => {
+      const open = await ctx.state.get<Open>(OPEN);
+      if (open !== undefined) ctx.cancel(open.invocationId);
     }),
   });
+  return definition;
 }
 
 async function answer(
@@ -145,6 +156,7 @@ async function answer(
   ctx.state.set(OPEN, { invocationId: ctx.invocationId, index, messageId: base.id } satisfies Open);
   let writer: Answer | undefined;
   try {
+    if ((await ctx.waitFor(STOPPED, stream, { timeout: "0s" })).ok) throw new CancelledError();
     const { modelStep = {}, toolSteps = {}, ...settings } = await settingsOf(ctx, messages);
     const { tools = {} } = settings;
     writer = new Answer(ctx, stream, tools, base, ctx.state.list(CALLS));

@@ -88,14 +88,8 @@ export function storedAnswer(submission: Submission, entries: readonly UIMessage
   return answer;
 }
 
-/** Returns the entries that a submission still has to add after its answer was stopped. */
-export function missingEntries(submission: Submission, entries: readonly UIMessage[]): UIMessage[] {
-  return isStored(submission, entries) ? [] : entriesFor(submission, entries);
-}
-
-/** False if the history lacks the user's message of a submission. */
+/** False if a submission has a user's message that the history lacks. */
 export function isStored(submission: Submission, entries: readonly UIMessage[]): boolean {
-  // A tool response is not stored without its answer, so that the user can respond again.
   if (submission.type === "respond") return true;
   const { type, message } = submission;
   return entries.some((entry) => (type === "append" ? entry.id === message.id : isSame(entry, message)));

@@ -211,6 +211,23 @@ describe("a page that resumes", () => {
     assert.deepEqual([tab.shown, runs], [["Hi", "[wallet output-available]"], 1]);
   });
 
+  it("receives the answer to a message whose submission was in flight when it disconnected", async () => {
+    const gate = Promise.withResolvers<void>();
+    await using harness = await open(scriptedModel(["One."]));
+    const tab = await harness.tab({}, async (url, init) => {
+      if (JSON.parse(init.body).type === "submit") await gate.promise;
+      init.signal?.throwIfAborted();
+      return harness.fetch(url, init);
+    });
+    void tab.sendMessage({ text: "Hi" });
+    await until(() => tab.status === "submitted");
+    await tab.stop();
+    const resumed = tab.resumeStream();
+    gate.resolve();
+    await resumed;
+    assert.deepEqual([tab.shown, tab.error], [["Hi", "One."], undefined]);
+  });
+
   it("does not show a regenerated answer after the one that it replaced", async () => {
     await using harness = await open(scriptedModel(["One."], ["Two."]));
     const other = await harness.tab();
@@ -327,17 +344,30 @@ describe("a page with messages that are queued behind an answer", () => {
       assert.deepEqual([(await harness.tab()).shown, harness.runs], [["Hi", "Wait.", "2", "3"], []]);
     });
 
-  it("stops them separately if they are too large for one request", async () => {
-    await using harness = await open(scriptedModel(["Wait.", hang], [hang], [hang]));
-    const { tab, queue } = await begin(harness);
-    for (const text of ["2", "3"]) await queue(text.repeat(2_500_000));
-    await tab.holdfast.stop("c1");
+  it("stops them from a page that was reloaded", async () => {
+    await using harness = await open(scriptedModel(["Wait.", hang], [toolCall("pay")]));
+    await (await begin(harness)).queue("2");
+    await (await harness.tab()).holdfast.stop("c1");
     await until(
-      async () => (await harness.tab()).shown.length === 4 && !(await harness.latest()).invocationId,
+      async () => (await harness.tab()).shown.length === 3 && !(await harness.latest()).invocationId,
     );
+    assert.deepEqual([(await harness.tab()).shown, harness.runs], [["Hi", "Wait.", "2"], []]);
+  });
+
+  it("stops the messages before the stop, and answers the one after it, without waiting in between", async () => {
+    await using harness = await open(scriptedModel(["Wait.", hang], ["Four."], [toolCall("pay")]));
+    const { tab } = await begin(harness);
+    const send = (id) =>
+      tab.holdfast.sendMessages({
+        chatId: "c1",
+        trigger: "submit-message",
+        messages: [{ id, role: "user", parts: [{ type: "text", text: id }] }],
+      });
+    const results = await Promise.all([send("2"), send("3"), tab.holdfast.stop("c1"), send("4")]);
+    for (const stream of results) await Array.fromAsync(stream ?? []);
     assert.deepEqual(
-      (await harness.tab()).shown.map((text) => text[0]),
-      ["H", "W", "2", "3"],
+      [(await harness.tab()).shown, harness.runs],
+      [["Hi", "Wait.", "2", "3", "4", "Four."], []],
     );
   });
 

@@ -92,20 +92,9 @@ async function perform(
       return Response.json(!isStored(action.submission, await readEntries(client, chat, chatId)));
     case "submit":
       return Response.json({ invocationId: await submit(action.submission) });
-    case "stop": {
-      const invocationIds: Array<string | undefined> = [];
-      for (const submission of action.submissions) {
-        // Repeating the submission identifies its invocation, even a queued one, without trusting an ID from the browser.
-        invocationIds.push(submission === null ? undefined : await submit(submission));
-        // The answer may not store its message or its tool calls. This call is queued after it, and is durable before the cancellation.
-        if (submission === null) await client.send(chat.recover, ...([chatId] as never));
-        else await client.send(chat.store, ...([chatId, submission] as never));
-      }
-      // In this order, a queued answer cannot start.
-      for (const invocationId of invocationIds.toReversed())
-        await call(client, chat.stop, chatId, invocationId);
+    case "stop":
+      await call(client, chat.stop, chatId);
       return Response.json({});
-    }
     default:
       return follow({ client, chat }, chatId, action);
   }

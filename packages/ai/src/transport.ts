@@ -21,7 +21,7 @@ export interface ChatPage {
   readonly messages: readonly UIMessage[];
 }
 
-/** An answer that a page has requested or resumed, and whose end the page has not received. */
+/** The last answer that a page has requested or resumed. */
 type Pending = {
   /** Undefined if the page has resumed the answer. */
   readonly submission?: Submission;
@@ -33,9 +33,9 @@ type Pending = {
 
 type ChatState = {
   page?: ChatPage;
-  /** Oldest first. */
-  pending: Pending[];
-  submissionCount: number;
+  pending?: Pending;
+  /** Settles when the chat's submissions and stops so far have their responses. */
+  writes: Promise<unknown>;
   /** The versions of each user message that the page may have shown before an edit, by ID. They identify a retry. */
   readonly known: Map<string, readonly UIMessage[]>;
   /** The IDs of the user messages whose submission the route has not confirmed. */
@@ -102,20 +102,9 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     }
   }
 
-  /** Cancels the page's answers, or else the answer that is in flight. A stream ends when its partial answer is stored. */
+  /** Ends the chat's answer that is in flight, and those that are queued. A stream ends when its partial answer is stored. */
   async stop(chatId: string): Promise<void> {
-    const all = this.#stateOf(chatId).pending.map(({ submission }) => submission ?? null);
-    const stop = (submissions: ReadonlyArray<Submission | null>): Promise<unknown> =>
-      this.#json({ chatId }, { type: "stop", submissions });
-    try {
-      await stop(all.length === 0 ? [null] : all);
-    } catch (error) {
-      if (!(error instanceof RejectedError) || all.length < 2) throw error;
-      // The submissions can be too large for one request, and one that is rejected must not keep the others running.
-      const errors: unknown[] = [];
-      for (const submission of all) await stop([submission]).catch((each: unknown) => errors.push(each));
-      if (errors.length > 0) throw errors[0];
-    }
+    await this.#write({ chatId }, { type: "stop" });
   }
 
   async sendMessages(options: SendOptions<Message>): Promise<ReadableStream<UIMessageChunk>> {
@@ -129,27 +118,25 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     }
     const submitting = new AbortController();
     const pending: Pending = { submission, connection: signalOf(submitting, options) };
-    state.pending.push(pending);
-    state.submissionCount++;
-    try {
-      const response = await this.#json<{ invocationId: string }>(options, { type: "submit", submission });
-      pending.invocationId = response.invocationId;
-    } catch (error) {
-      if (error instanceof RejectedError) state.pending = state.pending.filter((each) => each !== pending);
-      throw error;
-    } finally {
-      submitting.abort();
-    }
-    for (const { id } of messages) state.unsent.delete(id);
+    state.pending = pending;
+    // The submission continues if the page disconnects, because the page already shows the message.
+    const { abortSignal, ...caller } = options;
+    const confirmed = this.#write<{ invocationId: string }>(caller, { type: "submit", submission }).then(
+      ({ invocationId }) => {
+        pending.invocationId = invocationId;
+        for (const { id } of messages) state.unsent.delete(id);
+      },
+    );
+    await unlessAborted(confirmed, abortSignal).finally(() => submitting.abort());
     return this.#stream(options, [], pending);
   }
 
   async reconnectToStream(caller: Caller): Promise<ReadableStream<UIMessageChunk> | null> {
     const state = this.#stateOf(caller.chatId);
-    const { submissionCount } = state;
-    const own = state.pending.at(-1);
+    const own = state.pending;
     // A second stream of the same answer would run the browser's tools twice.
     if (own?.connection.aborted === false) return null;
+    await state.writes;
     // The history lacks a message while it is queued behind another answer.
     const isQueued =
       own?.submission !== undefined &&
@@ -159,7 +146,8 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
       type: "latest",
     });
     // The page is already following the answer to a message that it has sent in the meantime.
-    if (state.submissionCount !== submissionCount) return null;
+    if (state.pending !== own) return null;
+    caller.abortSignal?.throwIfAborted();
     // The page attaches itself in an effect, which runs after the effect that has called this method.
     if (state.page === undefined) throw new Error("To resume a chat, pass it to transport.attach.");
     const { messages } = state.page;
@@ -176,17 +164,24 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     if (isUnfinished && stored.length > 0) stored.push({ type: "finish", finishReason: "interrupted" });
     // An answer can complete after the page has loaded. It then comes from the history.
     const hasNews = message?.role === "assistant" && !showsAll(last, message);
-    state.pending =
-      invocationId !== undefined || hasNews ? [{ invocationId, connection: AbortSignal.abort() }] : [];
-    return state.pending[0] === undefined ? null : this.#stream(caller, stored, state.pending[0]);
+    if (invocationId === undefined && !hasNews) return null;
+    state.pending = { invocationId, connection: AbortSignal.abort() };
+    return this.#stream(caller, stored, state.pending);
+  }
+
+  /** Sends a request after the chat's earlier ones, so that messages and stops take effect in the page's order. */
+  #write<Result>(caller: Caller, action: Action): Promise<Result> {
+    const state = this.#stateOf(caller.chatId);
+    const response = state.writes.then(() => this.#json<Result>(caller, action));
+    state.writes = response.catch(() => undefined);
+    return response;
   }
 
   #stateOf(chatId: string): ChatState {
     const state = this.#chats.get(chatId) ?? {
       known: new Map(),
       unsent: new Set(),
-      pending: [],
-      submissionCount: 0,
+      writes: Promise.resolve(),
     };
     this.#chats.set(chatId, state);
     return state;
@@ -194,7 +189,6 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
 
   /** Returns the chunks in `first`, followed by those of the answer's invocation, if it has one. */
   #stream(caller: Caller, first: readonly UIMessageChunk[], answer: Pending): ReadableStream<UIMessageChunk> {
-    const state = this.#stateOf(caller.chatId);
     const { invocationId } = answer;
     const closed = new AbortController();
     const abortSignal = (answer.connection = signalOf(closed, caller));
@@ -206,7 +200,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
           invocationId,
           decoder((chunk) => controller.enqueue(chunk)),
         );
-      state.pending = state.pending.filter((each) => each !== answer);
+      closed.abort();
       controller.close();
     };
     return new ReadableStream({
@@ -256,6 +250,16 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     const message = (await response.text()) || `The chat route responded with status ${response.status}.`;
     throw response.status >= 500 || response.status === 429 ? new Error(message) : new RejectedError(message);
   }
+}
+
+/** Settles like `work`, but rejects as soon as the signal aborts. */
+async function unlessAborted(work: Promise<void>, signal: AbortSignal | undefined): Promise<void> {
+  await new Promise<void>((resolve, reject) => {
+    work.then(resolve, reject);
+    signal?.addEventListener("abort", () => resolve(), { once: true });
+    if (signal?.aborted === true) resolve();
+  });
+  signal?.throwIfAborted();
 }
 
 function signalOf({ signal }: AbortController, { abortSignal = signal }: Caller): AbortSignal {

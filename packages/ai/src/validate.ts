@@ -6,23 +6,17 @@ import type { Action, Submission } from "./wire.ts";
 type Fields = Readonly<Record<string, unknown>>;
 
 const ID = /^[\x21-\x7e]{1,200}$/;
-const STOPPED_MAX = 20;
 
 export function readAction(body: unknown): Action & { readonly chatId: string } {
   const action = fields(body, "The request");
   checkId(action["chatId"], "chatId");
-  const { type, submission, submissions, after } = action;
+  const { type, submission, after } = action;
   if (type === "submit" || type === "queued") readSubmission(submission);
-  else if (type === "stop") {
-    check(
-      Array.isArray(submissions) && submissions.length <= STOPPED_MAX,
-      `submissions must be an array of up to ${STOPPED_MAX} items`,
-    );
-    for (const each of submissions) if (each !== null) readSubmission(each);
-  } else if (type === "follow") {
+  else if (type === "follow") {
     checkId(action["invocationId"], "invocationId");
     if (after !== undefined) checkId(after, "after");
-  } else check(type === "messages" || type === "latest", "The request has an unknown type");
+  } else
+    check(type === "messages" || type === "latest" || type === "stop", "The request has an unknown type");
   return body as Action & { readonly chatId: string };
 }
 

@@ -48,8 +48,7 @@ export type Action =
   /** Asks whether the history still lacks the message of a confirmed submission. */
   | { readonly type: "queued"; readonly submission: Submission }
   | { readonly type: "follow"; readonly invocationId: string; readonly after?: string | undefined }
-  /** The submissions are listed oldest first. Null stands for the answer that is in flight. */
-  | { readonly type: "stop"; readonly submissions: ReadonlyArray<Submission | null> };
+  | { readonly type: "stop" };
 
 /** Reports a permanent error in the response to "follow", whose status has already been sent. */
 export type Rejected = { readonly type: "rejected"; readonly message: string };

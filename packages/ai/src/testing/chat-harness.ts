@@ -55,6 +55,7 @@ export class ChatHarness {
   engine!: TestEngine;
   chat!: ChatDefinition;
   readonly #tabs: Tab[] = [];
+  #isClosed = false;
 
   static async open(settings: ChatSettings, options: { replay?: "always" } = {}): Promise<ChatHarness> {
     const harness = new ChatHarness();
@@ -64,6 +65,8 @@ export class ChatHarness {
   }
 
   readonly fetch = (url: string, init: RequestInit): Promise<Response> => {
+    // A tab stops only its last stream. The others would retry for a minute.
+    if (this.#isClosed) return Promise.resolve(new Response("The test has ended.", { status: 410 }));
     const route = chatRoute({
       client: this.engine,
       chat: this.chat,
@@ -94,6 +97,7 @@ export class ChatHarness {
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const tab of this.#tabs) await tab.stop();
+    this.#isClosed = true;
     await this.engine.close();
   }
 }
