@@ -89,7 +89,11 @@ async function answerEnd(
   ended: DeploymentDetail,
   above: readonly string[],
 ): Promise<void> {
-  const url = await addressOfPlace(context, ended);
+  // The deployment has ended, so a timeout must not change the exit code.
+  const url = await addressOfPlace(context, ended).catch((error: unknown) => {
+    if (isTimeout(error)) return "";
+    throw error;
+  });
   const facts = { words: context.words, url, logs: undefined, above };
   context.answer({ ...ended, url }, () => `\n${endReport(ended, facts, context.caller.terminal.style)}`);
 }
@@ -124,6 +128,7 @@ async function readPatiently(
 ): Promise<DeploymentDetail | undefined> {
   let awaySince: number | undefined = undefined;
   let reason: string | undefined = undefined;
+  let isSlow = false;
   const say = (text: string): void => void (context.options.json !== true && view.print(`  ${text}`));
   for (;;) {
     try {
@@ -134,8 +139,10 @@ async function readPatiently(
     } catch (error) {
       if (error instanceof SlipwayError && error.code === "not_found") return undefined;
       // The deployment continues on a slow server, so a timeout must not report it as failed.
-      if (error instanceof SlipwayError && error.code === "no_response") {
+      if (isTimeout(error)) {
         if (signal.aborted) return undefined;
+        if (!isSlow) say("Slipway is not responding. Waiting for it.");
+        isSlow = true;
         continue;
       }
       const outage = outageIn(error);
@@ -153,6 +160,10 @@ async function readPatiently(
     // After a restart, Slipway has a new PID and possibly a new port.
     context.lookAgain();
   }
+}
+
+function isTimeout(error: unknown): boolean {
+  return error instanceof SlipwayError && error.code === "no_response";
 }
 
 /** Returns the reason if the error reports a database outage. */

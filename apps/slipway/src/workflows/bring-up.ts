@@ -17,7 +17,7 @@ import { readVariables } from "./desired-state.ts";
 import { warningsAfterStart, warningsBeforeStart } from "./image-warnings.ts";
 import { shownStep, type Machine } from "./machine.ts";
 import { isInterruption, requireFirst, standing, whileFirst, type Claim } from "./precedence.ts";
-import { regionNamed, untilAbandonedStopped, waitsForRegions } from "./regions.ts";
+import { regionNamed, untilAbandonedStopped } from "./regions.ts";
 import { inReleaseTurn, type RunCommand } from "./release-turn.ts";
 import { STORE_RETRY, storeFailure, waitingForStore } from "./store-patience.ts";
 
@@ -198,8 +198,7 @@ async function prepare(machine: Machine, deployment: string, attempt: number, cl
   const plan = parsePlan(row?.plan ?? null);
   if (row === undefined || plan === undefined) throw gone(deployment);
   const version = { deployment, artifact: plan.artifact, files: row.environmentId, ...imageOf(plan) };
-  const canWait = attempt < PULL_ATTEMPTS_MAX && (await waitsForRegions(machine, deployment));
-  const needed = neededRegions(machine, plan, claim).map((name) => regionNamed(regions, name, { canWait }));
+  const needed = neededRegions(machine, plan, claim).map((name) => regionNamed(regions, name));
   try {
     await Promise.all(needed.map((region) => region.prepare(version)));
   } catch (error) {
@@ -307,13 +306,7 @@ async function untilHealthy(ctx: Context, machine: Machine, claim: Claim, plan: 
         whileFirst(machine, claim, step.signal, async (signal) => {
           // A skipped region keeps its step, so that replay does not depend on the configuration.
           if (!neededRegions(machine, plan, claim).includes(name)) return null;
-          const canWait = await waitsForRegions(machine, deployment);
-          signal.throwIfAborted();
-          return regionNamed(machine.regions, name, { canWait }).whenHealthy(
-            deployment,
-            signal,
-            isDispensable,
-          );
+          return regionNamed(machine.regions, name).whenHealthy(deployment, signal, isDispensable);
         }),
       );
     } catch (error) {

@@ -85,7 +85,10 @@ async function decide(machine: Machine, deployment: string): Promise<Decision> {
   if (row.isStopped === 1 || (row.liveStatus === "stopped" && !isReplaced))
     return skip("the live version is not running");
   const liveRegions = parsePlan(row.livePlan)?.regions ?? [];
-  if (missingRegionsOf(machine.regions, liveRegions).length === liveRegions.length)
+  const isLiveOffline =
+    liveRegions.length > 0 && missingRegionsOf(machine.regions, liveRegions).length === liveRegions.length;
+  // If a region of the new version is missing too, the configuration may only be mistyped.
+  if (isLiveOffline && missingRegionsOf(machine.regions, plan.regions).length === 0)
     return skip("none of the live version's regions is configured");
   if (isReplaced || (plan.settings.keepsFiles ?? (await keepsFiles(machine, baseline, environmentId))))
     throw unavailable(`${baseline} keeps persistent files, so two versions cannot run concurrently`);

@@ -7,7 +7,7 @@ import type { CheckRequest, CheckResult, Region } from "../model/interfaces/regi
 import { parsePlan, type Plan } from "../model/plan.ts";
 import { webSpecOf, workerSpecsOf } from "./desired-state.ts";
 import { shownStep, type Machine } from "./machine.ts";
-import { hasToEndFirst, regionNamed, waitsForRegions } from "./regions.ts";
+import { hasToEndFirst, regionNamed } from "./regions.ts";
 
 const MESSAGES_MAX = 50;
 /**
@@ -63,7 +63,6 @@ export async function checkVersion(
   const replacesLive =
     row.liveId !== null &&
     (await hasToEndFirst(machine.regions, { live: row.liveId, environment: row.environmentId }, plan));
-  const canWait = await waitsForRegions(machine, deployment);
   const results = new Map<string, CheckResult>();
   const hasProblems = (): boolean => [...results.values()].some(({ problems }) => problems.length > 0);
   const isOptional = plan.settings.ready === "all but one" && plan.regions.length > 1;
@@ -79,7 +78,7 @@ export async function checkVersion(
         return isOptional && results.size === plan.regions.length - 1;
       };
       const request = { web, ...programs, replacesLive, isDispensable };
-      const result = await regionNamed(machine.regions, name, { canWait }).check?.(request, signal);
+      const result = await regionNamed(machine.regions, name).check?.(request, signal);
       results.set(name, result ?? { problems: [], warnings: [] });
     }),
   );

@@ -102,7 +102,7 @@ describe("a deployment in a region that is no longer configured", () => {
     assert.equal((await world.views.deployment(live)).notes, undefined);
   });
 
-  it("waits for the region if it is new, and shows the cause", async () => {
+  it("fails with the cause if it is in flight", async () => {
     await using world = await World.open();
     const [fra, iad] = world.machine.regions;
     world.machine.builder.settings = { regions: ["fra", "iad"] };
@@ -112,15 +112,8 @@ describe("a deployment in a region that is no longer configured", () => {
     await renameFirstRegion(world, "mistyped");
     await world.restart();
     await world.advance("30s");
-    const { status, notes } = await world.views.deployment(next);
-    assert.equal(status, "deploying");
-    assert.match(notes[0], /^fra: the region is not configured/);
-
-    for (const region of [fra, iad]) region.slow.clear();
-    await renameFirstRegion(world, "fra");
-    await world.restart();
-    await world.advance("5m");
-    assert.equal(await world.statusOf(next), "ready");
+    const { status, failure } = await world.views.deployment(next);
+    assert.deepEqual([status, failure.code], ["failed", "no_region"]);
   });
 
   it("fails without an unhandled rejection if the region disappears while it is restarting", async (test) => {

@@ -1,30 +1,18 @@
 import { TerminalError } from "@holdfast/sdk";
 
-import { UNDER_WAY } from "../model/deployment-status.ts";
 import type { Region } from "../model/interfaces/region.ts";
 import type { Plan } from "../model/plan.ts";
 import type { Machine } from "./machine.ts";
 
-/**
- * @throws TerminalError "no_region" if the region is not configured. With `canWait`, the error is retryable instead, so that
- * the step succeeds after Slipway restarts with a corrected configuration.
- */
-export function regionNamed(regions: readonly Region[], name: string, { canWait = false } = {}): Region {
+/** @throws TerminalError "no_region". Waiting for the region could keep a stopped live version offline indefinitely. */
+export function regionNamed(regions: readonly Region[], name: string): Region {
   const region = regions.find((each) => each.name === name);
   if (region !== undefined) return region;
   const names = regions.map((each) => each.name).join(", ");
-  const message = `Unknown region "${name}". Available regions: ${names}.`;
-  throw canWait ? new Error(message) : new TerminalError(message, { code: "no_region", status: 422 });
-}
-
-/** Only a new deployment waits for a missing region. A restart or a rollback fails immediately, because clients are waiting. */
-export async function waitsForRegions({ database }: Machine, deployment: string): Promise<boolean> {
-  const row = await database.read
-    .selectFrom("deployment")
-    .select(["status", "liveAt"])
-    .where("id", "=", deployment)
-    .executeTakeFirst();
-  return row?.liveAt === null && UNDER_WAY.includes(row.status);
+  throw new TerminalError(`Unknown region "${name}". Available regions: ${names}.`, {
+    code: "no_region",
+    status: 422,
+  });
 }
 
 /** Whether a running deployment has to scale up before it takes over from the live one. */
