@@ -15,64 +15,104 @@ import { createConnection } from "mysql2/promise";
 import { freePort } from "./free-port.ts";
 
 const MYSQLD = process.env["SLIPWAY_TEST_MYSQLD"];
-const PROGRAM = MYSQLD ?? "mariadbd";
+const MARIADBD = "mariadbd";
 /** Debian installs the server in a directory that is only on root's PATH. */
 const env = { ...process.env, PATH: `${process.env["PATH"]}:/usr/sbin` };
 /** Exactly the privileges that docs/slipway/mysql.md lists. */
 const RIGHTS = "SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, INDEX, REFERENCES";
 
+export type MariadbOptions = {
+  /** "mariadbd", or the path of a MySQL server. */
+  readonly program?: string;
+  /** The address to listen on. Defaults to 127.0.0.1. */
+  readonly host?: string;
+  readonly port?: number;
+  /** A command prefix for the server, such as one that enters a network namespace. */
+  readonly wrapper?: readonly string[];
+};
+
 /** Returns the reason why the server cannot run on this machine, or undefined if it can. */
-export function lacksMariadb(): string | undefined {
-  const isThere = spawnSync(PROGRAM, ["--version"], { env }).status === 0;
+export function lacksMariadb(program: string = MYSQLD ?? MARIADBD): string | undefined {
+  const isThere = spawnSync(program, ["--version"], { env }).status === 0;
   return isThere ? undefined : "needs mariadbd: apt-get install mariadb-server";
 }
 
 export class MariadbServer implements AsyncDisposable {
+  readonly host: string;
   readonly port: number;
-  readonly #folder: string;
-  readonly #options: readonly string[];
+  /** The data directory. */
+  readonly data: string;
+  readonly #socket: string;
+  /** The options that the server and the program that initializes its files have in common. */
+  readonly #files: readonly string[];
+  readonly #program: string;
+  readonly #command: readonly string[];
   #process: ChildProcess | undefined = undefined;
   #databases = 0;
   readonly #killAtExit = (): void => this.signal("SIGKILL");
 
-  private constructor(folder: string, port: number, options: readonly string[]) {
-    this.#folder = folder;
-    this.port = port;
-    this.#options = options;
-  }
-
-  /** Initializes a server in `folder` and starts it. `more` contains additional server options. */
-  static async start(folder: string, more: readonly string[] = []): Promise<MariadbServer> {
+  private constructor(
+    folder: string,
+    more: readonly string[],
+    options: MariadbOptions & { readonly port: number },
+  ) {
+    const { program = MYSQLD ?? MARIADBD, host = "127.0.0.1", port, wrapper = [] } = options;
     mkdirSync(folder, { recursive: true });
-    const own = ["--no-defaults", `--datadir=${join(folder, "data")}`, `--user=${userInfo().username}`];
-    const small = MYSQLD === undefined ? "--innodb-log-file-size=8M" : "--innodb-redo-log-capacity=8M";
+    [this.host, this.port, this.#program] = [host, port, program];
+    [this.data, this.#socket] = [join(folder, "data"), join(folder, "socket")];
+    const small = program === MARIADBD ? "--innodb-log-file-size=8M" : "--innodb-redo-log-capacity=8M";
     // Use a private temporary directory. At startup, a server deletes the temporary tables of all other servers that share
     // its directory.
-    own.push(`--tmpdir=${folder}`);
+    this.#files = [
+      "--no-defaults",
+      `--datadir=${this.data}`,
+      `--user=${userInfo().username}`,
+      `--tmpdir=${folder}`,
+      small,
+    ];
+    const place = [`--socket=${this.#socket}`, `--bind-address=${host}`, `--port=${port}`];
+    const alone = program === MARIADBD ? [] : ["--mysqlx=OFF"];
+    this.#command = [...wrapper, program, ...this.#files, ...place, ...alone, ...more];
+  }
+
+  /** Returns a server that has no files yet. `more` contains additional server options. */
+  static async define(
+    folder: string,
+    more: readonly string[],
+    options: MariadbOptions,
+  ): Promise<MariadbServer> {
+    return new MariadbServer(folder, more, { ...options, port: options.port ?? (await freePort()) });
+  }
+
+  /** Initializes a server in `folder` and starts it. */
+  static async start(
+    folder: string,
+    more: readonly string[] = [],
+    options: MariadbOptions = {},
+  ): Promise<MariadbServer> {
+    const server = await MariadbServer.define(folder, more, options);
     const [installer, ...install] =
-      MYSQLD === undefined
+      server.#program === MARIADBD
         ? ["mariadb-install-db", "--auth-root-authentication-method=normal", "--skip-test-db"]
-        : [MYSQLD, "--initialize-insecure"];
-    await promisify(execFile)(installer, [...own, small, ...install], { env });
-    const port = await freePort();
-    const place = [`--socket=${join(folder, "socket")}`, "--bind-address=127.0.0.1", `--port=${port}`];
-    const alone = MYSQLD === undefined ? [] : ["--mysqlx=OFF"];
-    const server = new MariadbServer(folder, port, [...own, small, ...place, ...alone, ...more]);
+        : [server.#program, "--initialize-insecure"];
+    await promisify(execFile)(installer, [...server.#files, ...install], { env });
     await server.restart();
     return server;
   }
 
+  get pid(): number {
+    return this.#process?.pid ?? 0;
+  }
+
   /** Restarts the server with the same files and port. Resolves when it accepts connections. */
-  async restart(): Promise<void> {
+  async restart(more: readonly string[] = []): Promise<void> {
     await this.kill();
-    const child = (this.#process = spawn(PROGRAM, this.#options, {
-      env,
-      stdio: ["ignore", "ignore", "pipe"],
-    }));
+    const [command = "", ...args] = [...this.#command, ...more];
+    const child = (this.#process = spawn(command, args, { env, stdio: ["ignore", "ignore", "pipe"] }));
     process.once("exit", this.#killAtExit);
     let log = "";
     await new Promise<void>((resolve, reject) => {
-      child.once("error", reject).once("close", () => reject(new Error(`${PROGRAM} exited:\n${log}`)));
+      child.once("error", reject).once("close", () => reject(new Error(`${this.#program} exited:\n${log}`)));
       child.stderr.setEncoding("utf8").on("data", (text: string) => {
         if ((log = `${log}${text}`.slice(-10_000)).includes("ready for connections")) resolve();
       });
@@ -95,8 +135,9 @@ export class MariadbServer implements AsyncDisposable {
 
   /** Runs a query as the administrator. */
   async query(text: string, values: readonly string[] = []): Promise<unknown> {
-    const connection = await createConnection({ socketPath: join(this.#folder, "socket"), user: "root" });
+    const connection = await createConnection({ socketPath: this.#socket, user: "root" });
     try {
+      await connection.query("SET autocommit = 1");
       return (await connection.query(text, [...values]))[0];
     } finally {
       await connection.end();
