@@ -34,9 +34,10 @@ export const AREAS: readonly Area[] = [
   { name: "storage", minutes: 2, paths: ["packages/storage/"], dependsOn: [] },
   {
     name: "shared-log",
-    minutes: 3,
+    minutes: 6,
     paths: [
       "packages/log-postgres/",
+      "packages/log-mysql/",
       "packages/log-nats/",
       "packages/storage/src/shared/",
       `${SERVER}cluster/`,

@@ -10,7 +10,7 @@ export const serverOptions = {
   log: {
     type: "string",
     value: "URL",
-    help: "URL of a log shared with other servers: postgres://… or nats://… (docs/operations/high-availability.md)",
+    help: "URL of a log shared with other servers: postgres://…, mysql://… or nats://… (docs/operations/high-availability.md)",
   },
   "ingress-port": {
     type: "string",

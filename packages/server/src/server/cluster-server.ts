@@ -121,7 +121,6 @@ async function openLog(url: string, directory: string, log: ServerLog): Promise<
     try {
       entries = await openEntries(url);
       await agreeOnIdentity(entries, directory);
-      if (entries.caution !== undefined) log.warn(entries.caution);
       return entries;
     } catch (error) {
       await entries?.close();
@@ -194,6 +193,8 @@ class ClusterServer implements ClusterAccess {
   #silent: Node | undefined;
   /** The last log position that `#noteEntry` recorded. */
   #noted = 0;
+  /** The backend's warning when `#noteCaution` last ran. */
+  #caution: string | undefined;
 
   /** Resolves when this server has become the leader or a follower. */
   static async open(parts: Parts, opened: AsyncDisposableStack): Promise<ClusterServer> {
@@ -242,7 +243,11 @@ class ClusterServer implements ClusterAccess {
       },
     });
     opened.defer(stopReporting);
-    const noting = setInterval(() => made.#noteEntry(), NOTE_MS).unref();
+    made.#noteCaution();
+    const noting = setInterval(() => {
+      made.#noteEntry();
+      made.#noteCaution();
+    }, NOTE_MS).unref();
     opened.defer(() => clearInterval(noting));
     await made.#member.start();
     // The first server becomes the leader almost immediately, as does a server that finds the leader dead.
@@ -329,6 +334,13 @@ class ClusterServer implements ClusterAccess {
       ...(unfit === undefined ? {} : { unfit }),
       ...(disk !== undefined && isNearlyFull(disk) ? { lastFreeBytes: disk.freeBytes } : {}),
     };
+  }
+
+  /** Logs the backend's warning whenever it changes, for example after a failover of the database. */
+  #noteCaution(): void {
+    const { caution } = this.#parts.entries;
+    if (caution !== undefined && caution !== this.#caution) this.#parts.prepared.log.warn(caution);
+    this.#caution = caution;
   }
 
   #noteEntry(): void {

@@ -324,7 +324,7 @@ export const settings = {
   "log.url": secret(
     text(
       "",
-      "URL of a log that several servers share for failover: postgres://… or nats://… (docs/operations/high-availability.md). " +
+      "URL of a log that several servers share for failover: postgres://…, mysql://… or nats://… (docs/operations/high-availability.md). " +
         "If empty, the log is stored in the data directory",
     ),
   ),

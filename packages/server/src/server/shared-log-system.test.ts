@@ -16,9 +16,9 @@ test("a rejection by the log's backend comes with a suggested fix", () => {
 });
 
 test("an address with an unknown scheme is rejected without being shown", async () => {
-  for (const address of ["me:secret@db/holdfast", "mysql://me:secret@db/holdfast", "./data"])
+  for (const address of ["me:secret@db/holdfast", "redis://me:secret@db/holdfast", "./data"])
     await assert.rejects(
       openEntries(address),
-      ({ message }: HoldfastError) => message === "log.url must start with postgres:// or nats://",
+      ({ message }: HoldfastError) => message === "log.url must start with postgres://, mysql:// or nats://",
     );
 });

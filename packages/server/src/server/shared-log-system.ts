@@ -20,6 +20,12 @@ const SYSTEMS: readonly System[] = [
     open: async (address) => (await import("@holdfast/log-postgres")).openPostgresEntries(address),
   },
   {
+    schemes: ["mysql:", "mariadb:"],
+    name: "MySQL",
+    packages: "mysql2",
+    open: async (address) => (await import("@holdfast/log-mysql")).openMysqlEntries(address),
+  },
+  {
     schemes: ["nats:", "tls:"],
     name: "NATS JetStream",
     packages: "@nats-io/transport-node @nats-io/jetstream",
@@ -49,9 +55,14 @@ const HINTS: ReadonlyArray<readonly [RegExp, string]> = [
     "The database user must be able to create and own a schema and its tables: GRANT CREATE ON DATABASE name TO user.",
   ],
   [
+    /command denied|denied .* to database/i,
+    "The database user needs these privileges: GRANT SELECT, INSERT, UPDATE, DELETE, CREATE ON name.* TO user.",
+  ],
+  [/not support secure connection/i, "Enable TLS in the database, or add tls=off to the address."],
+  [
     /certificate|altnames/i,
     "The host name in the address must match the server's certificate. If a private CA signed the certificate, add the CA's certificate: " +
-      "sslrootcert=FILE for PostgreSQL, ca=FILE for NATS.",
+      "sslrootcert=FILE for PostgreSQL, ca=FILE for MySQL and NATS.",
   ],
 ];
 
@@ -76,9 +87,9 @@ export async function openEntries(address: string): Promise<EntryStore> {
   const scheme = /^\s*([a-z]+:)\/\//i.exec(address)?.[1]?.toLowerCase() ?? "";
   const system = SYSTEMS.find(({ schemes }) => schemes.includes(scheme));
   if (system === undefined) {
-    const known = SYSTEMS.map(({ schemes }) => `${schemes[0]}//`).join(" or ");
+    const known = SYSTEMS.map(({ schemes }) => `${schemes[0]}//`);
     throw invalid(
-      `log.url must start with ${known}`,
+      `log.url must start with ${known.slice(0, -1).join(", ")} or ${known.at(-1)}`,
       "See docs/operations/high-availability.md for examples.",
     );
   }

@@ -33,7 +33,7 @@ export type PutOutcome = "stored" | "refused" | "full";
 export interface EntryStore {
   /** This machine's address on the network over which it reached the backend. */
   readonly localAddress: string;
-  /** A warning for the operator, if the backend is configured in a way that can lose entries. */
+  /** A warning for the operator, if the backend is configured in a way that can lose entries. It can change. */
   readonly caution?: string | undefined;
   /** The space available for entries, in bytes. Undefined if only the disks limit it. */
   readonly bytesMax?: number | undefined;

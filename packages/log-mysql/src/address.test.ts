@@ -1,0 +1,46 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { readAddress } from "./address.ts";
+import { openMysqlEntries } from "./mysql-entries.ts";
+
+test("an address can list several hosts, and verifies TLS except on loopback", () => {
+  const { servers } = readAddress(" mysql://me:a%40b,c@one:1,[::1],127.0.0.1:3/my%20db\n");
+  assert.deepEqual(
+    servers.map(({ host, port, user, password, database, ssl }) => [
+      host,
+      port,
+      user,
+      password,
+      database,
+      ssl?.verifyIdentity,
+    ]),
+    [
+      ["one", 1, "me", "a@b,c", "my db", true],
+      ["::1", 3306, "me", "a@b,c", "my db", undefined],
+      ["127.0.0.1", 3, "me", "a@b,c", "my db", undefined],
+    ],
+  );
+});
+
+test("an invalid address is rejected before any connection, without its password", async () => {
+  for (const [address, problem] of [
+    ["mysql://me:hun/ter2@db.invalid/log", /percent-encoded/],
+    ["mysql://me:hun?ter2@db.invalid/log", /percent-encoded/],
+    ["mysql://me:hun#ter2@db.invalid/log", /percent-encoded/],
+    ["mysql://me:hun%ter2@db.invalid/log", /percent-encoded/],
+    ["mysql://me:hunter2@db.invalid", /database name is missing/],
+    ["mysql://me:hunter2@db.invalid:port/log", /host or port is invalid/],
+    ["mysql://me:hunter2@db.invalid,/log", /host or port is invalid/],
+    ["mysql:///log", /host or port is invalid/],
+    ["mysql://me:hunter2@db.invalid/log?schema=two", /prefix=NAME/],
+    ["mysql://me:hunter2@db.invalid/log?tls=true", /tls=verified/],
+    ["mysql://me:hunter2@db.invalid/log?prefix=Two;", /lowercase letters/],
+    ["mysql://me:hunter2@db.invalid/log?replication=off", /"required" or "optional"/],
+  ] as const)
+    await assert.rejects(
+      openMysqlEntries(address),
+      ({ message }) => problem.test(message) && !message.includes("ter2"),
+      address,
+    );
+});

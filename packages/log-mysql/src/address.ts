@@ -1,0 +1,82 @@
+/**
+ * Parses addresses such as mysql://user:password@one:3306,two:3306/database?tls=verified&ca=FILE. Errors never quote the
+ * address, because any part of it may belong to the password.
+ */
+
+import { readFileSync } from "node:fs";
+
+/** One database server, with the options of the driver. */
+export type Server = {
+  readonly host: string;
+  readonly port: number;
+  readonly user: string;
+  readonly password: string;
+  readonly database: string;
+  readonly allowPublicKeyRetrieval: boolean;
+  readonly ssl?: {
+    readonly rejectUnauthorized: boolean;
+    readonly verifyIdentity: boolean;
+    readonly ca?: Buffer;
+  };
+};
+
+export type Address = { readonly servers: readonly Server[]; readonly options: URLSearchParams };
+
+const PARTS = /^([a-z]+:\/\/(?:[^/?#]*@)?)([^/?#]*)(.*)$/is;
+const PORT = 3_306;
+const TLS_MODES = ["verified", "unverified", "off"];
+const LOOPBACK = /^(localhost|::1|127(\.\d{1,3}){3})$/;
+
+/** `others` lists the options that the caller supports in addition to the TLS options, in the form "name=VALUE". */
+export function readAddress(text: string, others: readonly string[] = []): Address {
+  const [, login = "", hosts = "", rest = ""] = PARTS.exec(text.trim()) ?? [];
+  // Without this check, part of the password could be parsed as the host, which is then resolved and shown in errors.
+  if (/[@#]/.test(rest) || /%(?![0-9a-f]{2})/i.test(text))
+    throw new Error(
+      "special characters in the user name and password must be percent-encoded: @ is %40, / is %2F",
+    );
+  const urls = hosts.split(",").map((host) => {
+    const url = URL.parse(login + host + rest);
+    if (url === null || host === "")
+      throw new Error("a host or port is invalid; expected mysql://user:password@host:3306/database");
+    return url;
+  });
+  const options = urls[0]?.searchParams ?? new URLSearchParams();
+  const names = ["tls", "ca", ...others.map((option) => option.split("=")[0])];
+  if (
+    [...options.keys()].some((name) => !names.includes(name)) ||
+    !TLS_MODES.includes(options.get("tls") ?? "off")
+  ) {
+    const supported = [...TLS_MODES.map((mode) => `tls=${mode}`), ...others];
+    throw new Error(`the supported options are ${supported.join(", ")} and ca=FILE`);
+  }
+  return { servers: urls.map(serverOf), options };
+}
+
+function serverOf(url: URL): Server {
+  const [user = "", password = "", database = ""] = [url.username, url.password, url.pathname.slice(1)].map(
+    decodeURIComponent,
+  );
+  if (database === "")
+    throw new Error("the database name is missing; expected mysql://user:password@host:3306/database");
+  const host = url.hostname.replaceAll(/[[\]]/g, "");
+  const ca = url.searchParams.get("ca");
+  const tls = url.searchParams.get("tls") ?? (LOOPBACK.test(host) && ca === null ? "off" : "verified");
+  const isVerified = tls === "verified";
+  const ssl = {
+    rejectUnauthorized: isVerified,
+    verifyIdentity: isVerified,
+    ...(ca === null ? {} : { ca: readFileSync(ca) }),
+  };
+  return {
+    host,
+    port: Number(url.port || PORT),
+    user,
+    password,
+    database,
+    // Allow this only on loopback. Without TLS, MySQL 8 sends a key for encrypting the password, and a man-in-the-middle
+    // could substitute another key.
+    allowPublicKeyRetrieval: LOOPBACK.test(host),
+    ...(tls === "off" ? {} : { ssl }),
+  };
+}

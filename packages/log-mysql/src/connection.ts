@@ -1,0 +1,133 @@
+/**
+ * A connection to whichever database server is the primary. It is opened on demand and reopened after a failure. Every
+ * request times out within a few seconds, because a frozen server never closes its connections.
+ */
+
+import type { Server } from "./address.ts";
+import {
+  DUPLICATE_KEY,
+  isTemporary,
+  LOCK_TIMEOUT,
+  NULL_VALUE,
+  numberOf,
+  UnavailableError,
+} from "./errors.ts";
+import { PrimarySession, type Row, type SessionOptions, type Value } from "./primary-session.ts";
+import { ReadOnlyError } from "./replication.ts";
+
+const [CONNECT_MS, REQUEST_MS] = [2_000, 5_000];
+/** The timeout of a request that transfers or deletes several megabytes. */
+export const LARGE_MS = 15_000;
+
+export class Connection {
+  localAddress = "127.0.0.1";
+  readonly #options: SessionOptions;
+  readonly #servers: readonly Server[];
+  /** The index of the server that is in use, or that the next session tries first. */
+  #index = 0;
+  #session: PrimarySession | undefined;
+  /** Settles when the most recently queued request has finished. */
+  #queue: Promise<unknown> = Promise.resolve();
+  #isClosed = false;
+
+  constructor(options: SessionOptions, servers: readonly Server[]) {
+    this.#options = options;
+    this.#servers = servers;
+  }
+
+  /** Runs `request` after all earlier ones. All of its statements use one session, so they reach the same server. */
+  run<Result>(
+    request: (session: PrimarySession) => Promise<Result>,
+    timeoutMs = REQUEST_MS,
+  ): Promise<Result> {
+    const result = this.#queue.then(() => this.#run(request, timeoutMs));
+    this.#queue = result.catch(() => undefined);
+    return result;
+  }
+
+  write(sql: string, values: readonly Value[], timeoutMs = REQUEST_MS): Promise<number> {
+    return this.run((session) => session.write(sql, values), timeoutMs);
+  }
+
+  /** Returns the primary's current rows, which would survive a failover. */
+  select(sql: string, values: readonly Value[] = []): Promise<readonly Row[]> {
+    return this.run(async (session) => {
+      const rows = await session.select(sql, values);
+      await session.prove();
+      return rows;
+    });
+  }
+
+  /** Deletes rows in several transactions, because a large one would delay every commit after it. */
+  async deleteAll(from: string, values: readonly Value[], rowsMax: number): Promise<void> {
+    while ((await this.write(`DELETE FROM ${from} LIMIT ${rowsMax}`, values, LARGE_MS)) === rowsMax);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#session?.close();
+  }
+
+  async #run<Result>(
+    request: (session: PrimarySession) => Promise<Result>,
+    timeoutMs: number,
+  ): Promise<Result> {
+    const session = this.#session?.isClosed === false ? this.#session : await this.#connect();
+    try {
+      return await within(timeoutMs, request(session));
+    } catch (error) {
+      const number = numberOf(error);
+      if (number === DUPLICATE_KEY || number === NULL_VALUE) throw error;
+      session.close();
+      // A former primary that has lost contact with its replica still appears usable, but its commits wait.
+      if (number === LOCK_TIMEOUT || error instanceof UnavailableError)
+        this.#index = (this.#index + 1) % this.#servers.length;
+      throw described(error);
+    }
+  }
+
+  async #connect(): Promise<PrimarySession> {
+    let reason: unknown;
+    for (const server of [...this.#servers.slice(this.#index), ...this.#servers.slice(0, this.#index)]) {
+      if (this.#isClosed) throw new UnavailableError("The connection to MySQL is closed");
+      const session = (this.#session = new PrimarySession(this.#options, server));
+      try {
+        await within(CONNECT_MS, session.begin());
+        this.#index = this.#servers.indexOf(server);
+        this.localAddress = session.localAddress ?? this.localAddress;
+        return session;
+      } catch (error) {
+        session.close();
+        if (reason === undefined || relevanceOf(error) > relevanceOf(reason)) reason = error;
+      }
+    }
+    throw described(reason);
+  }
+}
+
+/** Ranks the errors of several servers. A replica's rejection explains the least, and a server that did not respond comes next. */
+function relevanceOf(error: unknown): number {
+  if (error instanceof ReadOnlyError) return 0;
+  const { fatal = false } = Object(error) as { readonly fatal?: boolean };
+  return error instanceof TimeoutError || (fatal && numberOf(error) === undefined) ? 1 : 2;
+}
+
+function described(error: unknown): unknown {
+  if (!isTemporary(error)) return error;
+  const message =
+    numberOf(error) === LOCK_TIMEOUT
+      ? "MySQL writes are blocked: a commit is waiting for the replica or the disk, or another session has locked the log's tables"
+      : (error as Error).message;
+  return new UnavailableError(message, { cause: error });
+}
+
+class TimeoutError extends UnavailableError {}
+
+async function within<T>(ms: number, work: Promise<T>): Promise<T> {
+  const { promise, reject } = Promise.withResolvers<never>();
+  const timer = setTimeout(
+    () => reject(new TimeoutError(`The request to MySQL timed out after ${ms} ms`)),
+    ms,
+  );
+  return await Promise.race([work, promise]).finally(() => clearTimeout(timer));
+}

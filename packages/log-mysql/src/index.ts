@@ -1,0 +1,4 @@
+/** The shared log in a MySQL or MariaDB database. The outbox uses the same addresses and sessions. */
+export { readAddress } from "./address.ts";
+export { openMysqlEntries } from "./mysql-entries.ts";
+export { loadDriver, openSession, type Session } from "./session.ts";

@@ -1,0 +1,189 @@
+/**
+ * Stores the entries of a shared log as rows. The primary key resolves conflicts between writers. An insert requires the
+ * previous row to exist, so no position can be skipped.
+ *
+ * An entry can exceed the server's packet limit. Such an entry is first stored in parts, under its position and its digest.
+ * Its row then has the digest instead of the bytes. Competing writers therefore never mix their parts, and storing the row
+ * still decides which entry counts.
+ *
+ * A visible row is not necessarily on a replica, for example after a crash of the primary. Every read that returns rows is
+ * therefore followed by a proof in the same session.
+ */
+
+import { hash } from "node:crypto";
+
+import type { EntryRange, EntryStore, PutOutcome, SharedFiles, StoredEntry } from "@holdfast/storage/shared";
+
+import { readAddress } from "./address.ts";
+import { Connection, LARGE_MS } from "./connection.ts";
+import { DISK_FULL, DUPLICATE_KEY, NULL_VALUE, numberOf, TABLE_FULL } from "./errors.ts";
+import { IS_WRITABLE, type PrimarySession, type Row } from "./primary-session.ts";
+import { loadDriver } from "./session.ts";
+import { filesIn } from "./shared-files.ts";
+import { createTables, PART_BYTES, tablesOf, type Tables } from "./tables.ts";
+
+const OPTIONS = ["prefix=NAME", "replication=required", "replication=optional"];
+/** The name of the value that holds the position of the first entry. */
+const FIRST = "first position";
+/** The maximum number of entries and bytes in one response. Its last entry can exceed the byte limit. */
+const [READ_MAX, READ_BYTES] = [32, 16 * 1024 * 1024];
+/** The maximum number of entries and of parts that one transaction deletes. */
+const [DELETED_ENTRIES_MAX, DELETED_PARTS_MAX] = [200, 2];
+
+/**
+ * Connects to the database, and creates the tables if they do not exist. Rejects with the code ERR_MODULE_NOT_FOUND if the
+ * driver is not installed.
+ */
+export async function openMysqlEntries(address: string): Promise<EntryStore> {
+  const { servers, options } = readAddress(address, OPTIONS);
+  const tables = tablesOf(options.get("prefix") ?? "holdfast");
+  // Several hosts mean that a failover is expected.
+  const replication = options.get("replication") ?? (servers.length > 1 ? "required" : "optional");
+  if (replication !== "required" && replication !== "optional")
+    throw new Error('the option "replication" must be "required" or "optional"');
+  const driver = await loadDriver();
+  const proof = `INSERT INTO ${tables.proof} SELECT 1, 1 FROM DUAL WHERE ${IS_WRITABLE} ON DUPLICATE KEY UPDATE count = count + 1`;
+  const store = new MysqlEntries(
+    tables,
+    (onCaution) =>
+      new Connection({ driver, needsReplica: replication === "required", proof, onCaution }, servers),
+  );
+  await store.open().catch(async (error: unknown) => {
+    await store.close();
+    throw error;
+  });
+  return store;
+}
+
+class MysqlEntries implements EntryStore {
+  readonly files: SharedFiles;
+  caution: string | undefined;
+  readonly #tables: Tables;
+  readonly #writer: Connection;
+  readonly #reader: Connection;
+  /** An SQL expression for the position of the very first entry. */
+  readonly #beginning: string;
+
+  constructor(tables: Tables, connect: (onCaution: (caution: string | undefined) => void) => Connection) {
+    const onCaution = (caution: string | undefined): void => void (this.caution = caution);
+    this.#tables = tables;
+    this.#writer = connect(onCaution);
+    this.#reader = connect(onCaution);
+    this.#beginning = `COALESCE((SELECT CAST(value AS SIGNED) FROM ${tables.value} WHERE name = '${FIRST}'), 1)`;
+    this.files = filesIn(this.#reader, tables);
+  }
+
+  get localAddress(): string {
+    return this.#writer.localAddress;
+  }
+
+  open(): Promise<void> {
+    return this.#writer.run(async (session) => {
+      await createTables(session, this.#tables);
+      await session.prove();
+    }, LARGE_MS);
+  }
+
+  async range(): Promise<EntryRange> {
+    const [[first, last, beginning] = []] = await this.#reader.select(
+      `SELECT MIN(position), MAX(position), ${this.#beginning} FROM ${this.#tables.entry}`,
+    );
+    if (first === null) return { first: Number(beginning), last: Number(beginning) - 1 };
+    return { first: Number(first), last: Number(last) };
+  }
+
+  async beginAt(position: number): Promise<void> {
+    const { entry, value } = this.#tables;
+    await this.#reader.write(
+      `REPLACE INTO ${value} SELECT ?, ? FROM DUAL WHERE NOT EXISTS (SELECT 1 FROM ${entry})`,
+      [FIRST, String(position)],
+    );
+  }
+
+  async put(position: number, bytes: Uint8Array): Promise<PutOutcome> {
+    const { entry, entry_part } = this.#tables;
+    const parts = bytes.length > PART_BYTES ? Math.ceil(bytes.length / PART_BYTES) : 0;
+    const content = parts === 0 ? bytes : hash("sha256", bytes, "buffer");
+    // The lock keeps the previous entry from being trimmed, after which this position could be one that was trimmed too.
+    const previous = `SELECT position FROM ${entry} WHERE position = CAST(? AS SIGNED) - 1 LIMIT 1 LOCK IN SHARE MODE`;
+    // The very first entry has no predecessor. The newest entry is never trimmed, so the table never becomes empty again.
+    const oldest = `SELECT position FROM ${entry} LIMIT 1`;
+    const isNext = `EXISTS (SELECT 1 FROM (${previous}) AS previous)
+      OR (NOT EXISTS (SELECT 1 FROM (${oldest}) AS oldest) AND ? = ${this.#beginning})`;
+    try {
+      for (let part = 0; part < parts; part++)
+        await this.#writer.write(
+          `INSERT INTO ${entry_part} VALUES (?, ?, ?, ?) ON DUPLICATE KEY UPDATE part = part`,
+          [position, content, part, bytes.subarray(part * PART_BYTES, (part + 1) * PART_BYTES)],
+        );
+      // The database rejects a null position. `INSERT … SELECT` would copy the bytes to a temporary table.
+      await this.#writer.write(
+        `INSERT INTO ${entry} VALUES (IF((${isNext}) AND ${IS_WRITABLE}, ?, NULL), ?, ?)`,
+        [position, position, position, parts, content],
+      );
+      return "stored";
+    } catch (error) {
+      const number = numberOf(error);
+      if (number === DUPLICATE_KEY || number === NULL_VALUE) return "refused";
+      if (number === DISK_FULL || number === TABLE_FULL) return "full";
+      throw error;
+    }
+  }
+
+  read(from: number): Promise<readonly StoredEntry[]> {
+    const select = `SELECT position, parts, bytes FROM ${this.#tables.entry} WHERE position >= CAST(? AS SIGNED) ORDER BY position LIMIT ${READ_MAX}`;
+    return this.#reader.run(async (session) => {
+      const entries: StoredEntry[] = [];
+      let length = 0;
+      for (const row of await session.select(select, [from])) {
+        const entry = await this.#entryOf(session, row);
+        entries.push(entry);
+        if ((length += entry.bytes.length) >= READ_BYTES) break;
+      }
+      if (entries.length > 0) await session.prove();
+      return entries;
+    }, LARGE_MS);
+  }
+
+  /** If parts are missing, the entry fails its checksum. The caller then finds that it was trimmed, or reports the damage. */
+  async #entryOf(session: PrimarySession, [at, parts, content]: Row): Promise<StoredEntry> {
+    const [position, bytes] = [Number(at), content as Buffer];
+    if (parts === 0) return { position, bytes };
+    const rows = await session.select(
+      `SELECT bytes FROM ${this.#tables.entry_part} WHERE position = CAST(? AS SIGNED) AND digest = ? ORDER BY part`,
+      [position, bytes],
+    );
+    return { position, bytes: Buffer.concat(rows.map(([part]) => part as Buffer)) };
+  }
+
+  async trim(upTo: number): Promise<void> {
+    const { entry, entry_part } = this.#tables;
+    const last = Math.min(upTo, (await this.range()).last - 1);
+    const older = "WHERE position <= CAST(? AS SIGNED) ORDER BY position";
+    await this.#reader.deleteAll(`${entry} ${older}`, [last], DELETED_ENTRIES_MAX);
+    await this.#reader.deleteAll(`${entry_part} ${older}`, [last], DELETED_PARTS_MAX);
+  }
+
+  agree(name: string, value: Uint8Array): Promise<Uint8Array> {
+    const table = this.#tables.value;
+    return this.#reader.run(async (session) => {
+      await session.write(`INSERT INTO ${table} VALUES (?, ?) ON DUPLICATE KEY UPDATE name = name`, [
+        name,
+        value,
+      ]);
+      const [row] = await session.select(`SELECT value FROM ${table} WHERE name = ?`, [name]);
+      await session.prove();
+      return row?.[0] as Uint8Array;
+    });
+  }
+
+  async recall(name: string): Promise<Uint8Array | undefined> {
+    const [row] = await this.#reader.select(`SELECT value FROM ${this.#tables.value} WHERE name = ?`, [name]);
+    return row?.[0] as Uint8Array | undefined;
+  }
+
+  async close(): Promise<void> {
+    this.#writer.close();
+    this.#reader.close();
+  }
+}
