@@ -2,7 +2,7 @@
 import type { Experiment } from "./experiment.ts";
 import { bitFlips } from "./experiments/bit-flips.ts";
 import { clockJumps } from "./experiments/clock-jumps.ts";
-import { clusters, clustersOnNats } from "./experiments/clusters.ts";
+import { clusters, clustersOnMariadb, clustersOnMysql, clustersOnNats } from "./experiments/clusters.ts";
 import { failingSyncs } from "./experiments/failing-syncs.ts";
 import { freezes } from "./experiments/freezes.ts";
 import { fullDisks } from "./experiments/full-disks.ts";
@@ -34,5 +34,7 @@ export const allExperiments: readonly Experiment[] = [
   streamKills,
   streamKillsOnSharedLog,
   clusters,
+  clustersOnMysql,
+  clustersOnMariadb,
   clustersOnNats,
 ];

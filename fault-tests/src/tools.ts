@@ -3,10 +3,20 @@ import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 
 import { natsProgram, postgresPrograms } from "@holdfast/testkit";
+import { lacksMysql } from "@holdfast/testkit/mysql-pair";
 
 import { canRunApart } from "./cluster/apart.ts";
 
-export type Need = "strace" | "faketime" | "root" | "linux" | "network" | "postgresql" | "nats-server";
+export type Need =
+  | "strace"
+  | "faketime"
+  | "root"
+  | "linux"
+  | "network"
+  | "postgresql"
+  | "mysql"
+  | "mariadb"
+  | "nats-server";
 
 /** The paths of the multithreaded libfaketime on Debian and its derivatives. */
 const FAKETIME_LIBRARIES = ["x86_64", "aarch64"].map(
@@ -21,6 +31,8 @@ const REMEDIES: Readonly<Record<Need, string>> = {
   network:
     "apt-get install iproute2, and run as root on Linux, because the experiment creates an isolated network",
   postgresql: "apt-get install postgresql",
+  mysql: "micromamba create -p ~/.cache/holdfast/mysql -c conda-forge mysql-server",
+  mariadb: "apt-get install mariadb-server",
   "nats-server": "go install github.com/nats-io/nats-server/v2@v2.15.3",
 };
 
@@ -50,6 +62,10 @@ function isThere(need: Need): boolean {
       return process.platform === "linux" && canRunApart();
     case "postgresql":
       return postgresPrograms() !== undefined;
+    case "mysql":
+      return lacksMysql("MySQL") === undefined;
+    case "mariadb":
+      return lacksMysql("MariaDB") === undefined;
     case "nats-server":
       return natsProgram() !== undefined;
   }

@@ -3,18 +3,20 @@ import { setTimeout as wait } from "node:timers/promises";
 
 import { NatsServers, PostgresServer, type PostgresOptions } from "@holdfast/testkit";
 
-import { oneOf, type Random } from "../workload/random.ts";
-import type { Fault } from "./fault.ts";
+import { oneOf } from "../workload/random.ts";
+import type { Fault, LogSystem } from "./fault.ts";
 import { cutOff } from "./machine-faults.ts";
+import { startMysql } from "./mysql-log.ts";
 import type { Machine, Network } from "./network.ts";
-
-export type LogSystem = {
-  readonly url: string;
-  readonly chooseFault: (random: Random) => Fault;
-};
+import { frozen, killed } from "./process-faults.ts";
 
 /** The log systems, keyed by the names that experiments use. */
-export const LOG_SYSTEMS = { postgres: startPostgres, nats: startNats };
+export const LOG_SYSTEMS = {
+  postgres: startPostgres,
+  mysql: (network: Network): Promise<LogSystem> => startMysql(network, "MySQL"),
+  mariadb: (network: Network): Promise<LogSystem> => startMysql(network, "MariaDB"),
+  nats: startNats,
+};
 
 const PORT = 5432;
 const SETTINGS = [
@@ -137,34 +139,6 @@ async function startNats(network: Network): Promise<LogSystem> {
       if (server === undefined || machine === undefined) throw new Error("There is no such server");
       const name = "a NATS server";
       return oneOf(random, [killed(name, server), frozen(name, server), cutOff(name, machine, ["log"])]);
-    },
-  };
-}
-
-type Server = {
-  readonly kill: () => Promise<void>;
-  readonly start: () => Promise<void>;
-  readonly signal: (signal: NodeJS.Signals) => void;
-};
-
-function killed(name: string, server: Server): Fault {
-  return {
-    name: `${name} was killed`,
-    begin: () => server.kill(),
-    end: async () => {
-      await server.start();
-      return true;
-    },
-  };
-}
-
-function frozen(name: string, server: Server): Fault {
-  return {
-    name: `${name} was frozen`,
-    begin: async () => server.signal("SIGSTOP"),
-    end: async () => {
-      server.signal("SIGCONT");
-      return true;
     },
   };
 }

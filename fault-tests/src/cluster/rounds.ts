@@ -11,8 +11,8 @@ import { get } from "../workload/http.ts";
 import { OF_RESTATE } from "../workload/load.ts";
 import { between, oneOf, type Random } from "../workload/random.ts";
 import { Trial } from "../workload/trial.ts";
-import type { Fault } from "./fault.ts";
-import { LOG_SYSTEMS, type LogSystem } from "./log-system.ts";
+import type { Fault, LogSystem } from "./fault.ts";
+import { LOG_SYSTEMS } from "./log-system.ts";
 import { ClusterMember } from "./member.ts";
 import { mountMemory, Network } from "./network.ts";
 

@@ -20,6 +20,20 @@ export const clusters = experiment(
   ["network", "postgresql"],
 );
 
+export const clustersOnMysql = experiment(
+  "cluster-mysql",
+  "mysql",
+  "Repeats the cluster experiment with the log in MySQL, whose semi-synchronous replication falls back to asynchronous",
+  ["network", "mysql"],
+);
+
+export const clustersOnMariadb = experiment(
+  "cluster-mariadb",
+  "mariadb",
+  "Repeats the MySQL experiment with MariaDB",
+  ["network", "mariadb"],
+);
+
 export const clustersOnNats = experiment(
   "cluster-nats",
   "nats",
