@@ -10,6 +10,7 @@ export const CONTENDER_NAMES = [
   "openworkflow",
   "holdfast-postgres",
   "holdfast-postgres-standby",
+  "holdfast-mysql",
   "holdfast-nats",
   "restate-cluster",
 ] as const;

@@ -1,8 +1,9 @@
 /**
- * Clusters of three Holdfast servers with an external log: PostgreSQL with and without a synchronous standby, and NATS
- * JetStream.
+ * Clusters of three Holdfast servers with an external log: PostgreSQL with and without a synchronous standby, MySQL with
+ * a semi-synchronous replica, and NATS JetStream.
  */
 import { natsProgram, postgresPrograms, PostgresServer, NatsServers } from "@holdfast/testkit";
+import { lacksMysql, MysqlPair } from "@holdfast/testkit/mysql-pair";
 
 import type { Contender, ContenderName } from "./contender.ts";
 import { holdfast, HOLDFAST_PROGRAM, holdfastProcesses, portArguments } from "./holdfast.ts";
@@ -27,6 +28,18 @@ export const holdfastClusters: readonly Contender[] = [
     settings: [["synchronous_standby_names=*", "an entry is committed after it is on both disks"]],
     absence: () => (postgresPrograms() === undefined ? NO_POSTGRES : undefined),
     startLog: () => startDatabase(true),
+  }),
+  cluster({
+    name: "holdfast-mysql",
+    system: "on MySQL with a replica",
+    settings: [
+      [
+        "rpl_semi_sync_source_enabled=ON",
+        "an entry is committed after it is on the primary's disk and the replica has received it",
+      ],
+    ],
+    absence: () => lacksMysql("MySQL"),
+    startLog: startMysql,
   }),
   cluster({
     name: "holdfast-nats",
@@ -99,6 +112,16 @@ async function startDatabase(hasStandby: boolean): Promise<LogSystem> {
     throw error;
   }
   return { url: primary.url(), pids: servers.map(({ pid }) => pid), stop };
+}
+
+async function startMysql(): Promise<LogSystem> {
+  // MySQL's default size of the redo log replaces the small one of the tests.
+  const pair = await MysqlPair.start("MySQL", { settings: ["--innodb-redo-log-capacity=100M"] });
+  return {
+    url: pair.url(),
+    pids: [pair.primary.pid, pair.replica.pid],
+    stop: () => pair[Symbol.asyncDispose](),
+  };
 }
 
 async function startJetStream(): Promise<LogSystem> {

@@ -17,6 +17,7 @@ const CONNECTIONS = 50;
 const ON_SHARED_LOG: readonly ContenderName[] = [
   "holdfast-postgres",
   "holdfast-postgres-standby",
+  "holdfast-mysql",
   "holdfast-nats",
 ];
 const ALL: readonly ContenderName[] = ["holdfast", ...ON_SHARED_LOG, "restate-cluster"];
