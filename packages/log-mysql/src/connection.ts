@@ -4,14 +4,7 @@
  */
 
 import type { Server } from "./address.ts";
-import {
-  DUPLICATE_KEY,
-  isTemporary,
-  LOCK_TIMEOUT,
-  NULL_VALUE,
-  numberOf,
-  UnavailableError,
-} from "./errors.ts";
+import { isTemporary, LOCK_TIMEOUT, numberOf, UnavailableError } from "./errors.ts";
 import { PrimarySession, type Row, type SessionOptions, type Value } from "./primary-session.ts";
 import { ReadOnlyError } from "./replication.ts";
 
@@ -77,7 +70,6 @@ export class Connection {
       return await within(timeoutMs, request(session));
     } catch (error) {
       const number = numberOf(error);
-      if (number === DUPLICATE_KEY || number === NULL_VALUE) throw error;
       session.close();
       // A former primary that has lost contact with its replica still appears usable, but its commits wait.
       if (number === LOCK_TIMEOUT || error instanceof UnavailableError)

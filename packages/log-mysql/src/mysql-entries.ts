@@ -80,7 +80,8 @@ class MysqlEntries implements EntryStore {
   open(): Promise<void> {
     return this.#writer.run(async (session) => {
       await createTables(session, this.#tables);
-      await session.prove();
+      // Fail now instead of at the first trim if the user cannot delete. A write that changes nothing also makes a proof.
+      await session.write(`DELETE FROM ${this.#tables.entry} WHERE position < 0`, []);
     }, LARGE_MS);
   }
 
@@ -117,38 +118,45 @@ class MysqlEntries implements EntryStore {
           [position, content, part, bytes.subarray(part * PART_BYTES, (part + 1) * PART_BYTES)],
         );
       // The database rejects a null position. `INSERT … SELECT` would copy the bytes to a temporary table.
-      await this.#writer.write(
-        `INSERT INTO ${entry} VALUES (IF((${isNext}) AND ${IS_WRITABLE}, ?, NULL), ?, ?)`,
-        [position, position, position, parts, content],
-      );
-      return "stored";
+      const insert = `INSERT INTO ${entry} VALUES (IF((${isNext}) AND ${IS_WRITABLE}, ?, NULL), ?, ?)`;
+      return await this.#writer.run(async (session) => {
+        try {
+          await session.write(insert, [position, position, position, bytes.length, content]);
+          return "stored";
+        } catch (error) {
+          if (numberOf(error) !== DUPLICATE_KEY && numberOf(error) !== NULL_VALUE) throw error;
+          // A former primary would reject this position forever.
+          await session.prove();
+          return "refused";
+        }
+      });
     } catch (error) {
       const number = numberOf(error);
-      if (number === DUPLICATE_KEY || number === NULL_VALUE) return "refused";
       if (number === DISK_FULL || number === TABLE_FULL) return "full";
       throw error;
     }
   }
 
   read(from: number): Promise<readonly StoredEntry[]> {
-    const select = `SELECT position, parts, bytes FROM ${this.#tables.entry} WHERE position >= CAST(? AS SIGNED) ORDER BY position LIMIT ${READ_MAX}`;
+    const { entry } = this.#tables;
+    const next = `FROM ${entry} WHERE position >= CAST(? AS SIGNED) ORDER BY position`;
     return this.#reader.run(async (session) => {
+      const lengths = await session.select(`SELECT length ${next} LIMIT ${READ_MAX}`, [from]);
+      let [count, total] = [0, 0];
+      while (count < lengths.length && total < READ_BYTES) total += Number(lengths[count++]?.[0]);
+      if (count === 0) return [];
+      const rows = await session.select(`SELECT position, length, bytes ${next} LIMIT ${count}`, [from]);
       const entries: StoredEntry[] = [];
-      let length = 0;
-      for (const row of await session.select(select, [from])) {
-        const entry = await this.#entryOf(session, row);
-        entries.push(entry);
-        if ((length += entry.bytes.length) >= READ_BYTES) break;
-      }
-      if (entries.length > 0) await session.prove();
+      for (const row of rows) entries.push(await this.#entryOf(session, row));
+      await session.prove();
       return entries;
     }, LARGE_MS);
   }
 
   /** If parts are missing, the entry fails its checksum. The caller then finds that it was trimmed, or reports the damage. */
-  async #entryOf(session: PrimarySession, [at, parts, content]: Row): Promise<StoredEntry> {
+  async #entryOf(session: PrimarySession, [at, length, content]: Row): Promise<StoredEntry> {
     const [position, bytes] = [Number(at), content as Buffer];
-    if (parts === 0) return { position, bytes };
+    if (bytes.length === Number(length)) return { position, bytes };
     const rows = await session.select(
       `SELECT bytes FROM ${this.#tables.entry_part} WHERE position = CAST(? AS SIGNED) AND digest = ? ORDER BY part`,
       [position, bytes],

@@ -94,6 +94,15 @@ for (const flavor of ["MySQL", "MariaDB"] as const)
       await assert.rejects(open(t, "shop"), /names conflict .*\(shop_file\)/);
     });
 
+    it("a user who cannot delete is rejected at startup", async (t) => {
+      await pair.primary.query("CREATE USER writer@'%' IDENTIFIED BY 'secret'");
+      await pair.primary.query("GRANT SELECT, INSERT, UPDATE, CREATE ON holdfast.* TO writer@'%'");
+      await assert.rejects(
+        open(t, "", pair.url().replace("//holdfast", "//writer")),
+        /DELETE command denied/,
+      );
+    });
+
     it("a primary that waits for its replica only after the commit is rejected", async (t) => {
       await setting(t, `${pair.prefix}_wait_point`, "AFTER_COMMIT");
       await assert.rejects(open(t, "late"), /AFTER_SYNC/);
@@ -106,7 +115,7 @@ for (const flavor of ["MySQL", "MariaDB"] as const)
       await store.put(1, Buffer.from("a"));
       await store.range();
       await setting(t, "read_only", 1);
-      assert.equal(await store.put(2, Buffer.from("b")), "refused");
+      await assert.rejects(store.put(2, Buffer.from("b")), /read-only/);
       await assert.rejects(store.range(), /read-only/);
       assert.equal(await count("demoted_entry"), 1);
     });

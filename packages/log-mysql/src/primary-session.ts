@@ -8,6 +8,7 @@ import {
   cautionOf,
   hasWaited,
   isUnchanged,
+  NoReplicaError,
   ReadOnlyError,
   requireUsable,
   SHOW_SETTINGS,
@@ -51,6 +52,8 @@ export class PrimarySession {
   readonly #session: Session;
   /** The last reading of the status. The server was usable with this status. */
   #status: Variables = new Map();
+  /** Whether semi-synchronous replication is enabled. Any change of that setting also changes the status. */
+  #isSemiSync = true;
 
   /** Begins to connect. Call `begin` before any other method. */
   constructor(options: SessionOptions, server: Server) {
@@ -107,6 +110,7 @@ export class PrimarySession {
       if (affectedRows === 0) throw new ReadOnlyError();
       if (await this.#isConfirmed()) return;
     }
+    if (this.#status.get("status") !== "ON") throw new NoReplicaError();
     throw new UnavailableError(
       "MySQL does not confirm that a replica has received the log. Check that the binary log includes the log's database",
     );
@@ -124,13 +128,14 @@ export class PrimarySession {
       return false;
     }
     this.#status = after;
-    return hasWaited(before, after);
+    return !this.#isSemiSync || hasWaited(before, after);
   }
 
   async #inspect(status: Variables): Promise<void> {
     const settings = await this.#show(SHOW_SETTINGS);
     requireUsable(status, settings, this.#options.needsReplica);
     this.#status = status;
+    this.#isSemiSync = settings.get("enabled") === "ON";
     this.#options.onCaution(cautionOf(settings));
   }
 

@@ -151,6 +151,30 @@ for (const flavor of ["MySQL", "MariaDB"] as const)
       assert.deepEqual([await appended, await lastOn(pair.primary)], ["ok", 2]);
     });
 
+    it("writes resume when a rebuilt replica connects, although no other program writes", async (t) => {
+      const { pair, open } = await start(t, NEVER_MS);
+      const store = await open();
+      await pair.primary.query(`SET GLOBAL ${pair.prefix}_timeout = 200`);
+      await pair.replica.kill();
+      await assert.rejects(store.put(1, bytes));
+      await pair.primary.query(`SET GLOBAL ${pair.prefix}_timeout = ${NEVER_MS}`);
+      await pair.rebuildReplica();
+      assert.equal(await pair.status("status"), "OFF");
+      assert.equal(await until(() => store.put(2, bytes).catch(() => undefined)), "stored");
+    });
+
+    it("a writer leaves a former primary that lacks the previous entry", async (t) => {
+      const { pair, open } = await start(t, NEVER_MS);
+      const store = await open();
+      await store.put(1, bytes);
+      await pair.promote();
+      await pair.primary.query(`SET GLOBAL ${pair.prefix}_enabled = OFF`);
+      const { port } = pair.primary;
+      await (await open(`mysql://holdfast:secret@127.0.0.1:${port}/holdfast`)).put(2, bytes);
+      // The old primary has no replica, so it cannot confirm that its rejection is current.
+      await assert.rejects(store.put(3, bytes));
+    });
+
     it("a database that the binary log omits is rejected", async (t) => {
       const { open } = await start(t, NEVER_MS, ["--binlog-do-db=other"]);
       await assert.rejects(open(), /binary log includes/);

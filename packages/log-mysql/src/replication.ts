@@ -41,21 +41,21 @@ export function variablesOf(rows: ReadonlyArray<readonly unknown[]>): Variables 
   );
 }
 
-/** True if every commit between two readings of the status was treated as the first reading implies. */
+/** True if the replication state has not changed between two readings of the status. */
 export function isUnchanged(before: Variables, after: Variables): boolean {
   return ["status", "no_tx", "no_times", "clients", ...KILLS].every(
     (name) => before.get(name) === after.get(name),
   );
 }
 
-/** True if a commit has waited for a replica between two readings, or if commits do not wait at all. */
+/** True if a commit has waited for a replica between two readings of the status. */
 export function hasWaited(before: Variables, after: Variables): boolean {
-  return after.get("status") !== "ON" || before.get("yes_tx") !== after.get("yes_tx");
+  return after.get("status") === "ON" && before.get("yes_tx") !== after.get("yes_tx");
 }
 
 /**
- * Throws if the server must not be used. The status must have been read before the settings. Otherwise, a status that says
- * OFF after a fallback could be mistaken for that of a server whose replication is disabled.
+ * Throws if the server must not receive writes. A server whose status is OFF after a fallback can be usable, because only a
+ * further commit lets it notice that a replica has caught up.
  */
 export function requireUsable(status: Variables, settings: Variables, needsReplica: boolean): void {
   if (settings.get("read_only") !== "OFF") throw new ReadOnlyError();
@@ -75,15 +75,14 @@ export function requireUsable(status: Variables, settings: Variables, needsRepli
     throw new Error("Semi-synchronous replication requires the binary log, so enable log_bin");
   if (settings.get("wait_point") !== "AFTER_SYNC")
     throw new Error("Semi-synchronous replication must have its wait point set to AFTER_SYNC");
-  // A replica that is not read-only also fails this check, so it never receives a write.
-  if (
-    status.get("status") !== "ON" ||
-    Number(status.get("clients")) <
-      Number(settings.get("wait_for_replica_count") ?? settings.get("wait_for_slave_count") ?? 1)
-  )
-    throw new UnavailableError(
-      "MySQL writes are blocked: the primary has no semi-synchronous replica that is up to date",
-    );
+  const needed = settings.get("wait_for_replica_count") ?? settings.get("wait_for_slave_count") ?? 1;
+  if (Number(status.get("clients")) < Number(needed)) throw new NoReplicaError();
+}
+
+export class NoReplicaError extends UnavailableError {
+  constructor() {
+    super("MySQL writes are blocked: the primary has no semi-synchronous replica that is up to date");
+  }
 }
 
 export class ReadOnlyError extends UnavailableError {

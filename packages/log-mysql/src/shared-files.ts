@@ -1,6 +1,7 @@
 /**
  * Stores files in parts. The parts belong to a random upload ID, so two writers of the same name cannot mix theirs. A file is
- * complete once it has a row in the `file` table.
+ * complete once its row in the `file` table has a name. Completing and abandoning an upload both change that row, so only one
+ * of them can succeed.
  */
 
 import { randomBytes } from "node:crypto";
@@ -13,31 +14,28 @@ import { PART_BYTES, type Tables } from "./tables.ts";
 const DELETED_PARTS_MAX = 2;
 
 export function filesIn(connection: Connection, { file, file_part }: Tables): SharedFiles {
-  // The lock orders this deletion with the statement that completes a file.
-  const removeParts = (upload: Uint8Array): Promise<void> =>
-    connection.deleteAll(
-      `${file_part} WHERE upload = ? AND NOT EXISTS (SELECT 1 FROM ${file} WHERE upload = ? LOCK IN SHARE MODE) ORDER BY part`,
-      [upload, upload],
-      DELETED_PARTS_MAX,
-    );
-  const find = async (
-    name: string,
-  ): Promise<{ readonly upload: Buffer; readonly parts: number } | undefined> => {
-    const [row] = await connection.select(`SELECT upload, parts FROM ${file} WHERE name = ?`, [name]);
-    return row && { upload: row[0] as Buffer, parts: Number(row[1]) };
+  const removeUnusedParts = async (): Promise<void> => {
+    const unused = `SELECT DISTINCT upload FROM ${file_part} WHERE upload NOT IN (SELECT upload FROM ${file})`;
+    for (const [upload] of await connection.select(unused))
+      await connection.deleteAll(
+        `${file_part} WHERE upload = ? ORDER BY part`,
+        [upload as Buffer],
+        DELETED_PARTS_MAX,
+      );
   };
   return {
     async list() {
-      return (await connection.select(`SELECT name FROM ${file} ORDER BY name`)).map(([name]) =>
-        String(name),
+      return (await connection.select(`SELECT name FROM ${file} WHERE name IS NOT NULL ORDER BY name`)).map(
+        ([name]) => String(name),
       );
     },
 
     async write(name, contents) {
-      // Remove the parts that a crashed writer left behind.
-      const abandoned = `SELECT DISTINCT upload FROM ${file_part} WHERE upload NOT IN (SELECT upload FROM ${file})`;
-      for (const [upload] of await connection.select(abandoned)) await removeParts(upload as Buffer);
+      // Assume that the writers of incomplete files have crashed.
+      await connection.write(`DELETE FROM ${file} WHERE name IS NULL OR name = ?`, [name]);
+      await removeUnusedParts();
       const upload = randomBytes(16);
+      await connection.write(`INSERT INTO ${file} VALUES (?, NULL, 0)`, [upload]);
       let parts = 0;
       for await (const part of partsOf(contents, PART_BYTES))
         await connection.write(
@@ -45,22 +43,24 @@ export function filesIn(connection: Connection, { file, file_part }: Tables): Sh
           [upload, parts++, part],
           LARGE_MS,
         );
-      // Another writer may have assumed that this one crashed. It removes parts in ascending order, so the first one decides.
-      const written = await connection.write(
-        `REPLACE INTO ${file} SELECT ?, ?, ? FROM DUAL
-         WHERE ? = 0 OR EXISTS (SELECT 1 FROM ${file_part} WHERE upload = ? AND part = 0 LOCK IN SHARE MODE)`,
-        [name, upload, parts, parts, upload],
-      );
+      const written = await connection.write(`UPDATE ${file} SET name = ?, parts = ? WHERE upload = ?`, [
+        name,
+        parts,
+        upload,
+      ]);
       if (written === 0) throw new Error(`File ${name} was removed while it was being written`);
     },
 
     async *read(name) {
-      const found = await find(name);
-      if (found === undefined) throw new Error(`File ${name} does not exist`);
+      const [[upload, parts] = []] = await connection.select(
+        `SELECT upload, parts FROM ${file} WHERE name = ?`,
+        [name],
+      );
+      if (upload === undefined) throw new Error(`File ${name} does not exist`);
       const select = `SELECT bytes FROM ${file_part} WHERE upload = ? AND part = ?`;
-      for (let part = 0; part < found.parts; part++) {
+      for (let part = 0; part < Number(parts); part++) {
         const [row] = await connection.run(
-          (session) => session.select(select, [found.upload, part]),
+          (session) => session.select(select, [upload as Buffer, part]),
           LARGE_MS,
         );
         if (row === undefined) throw new Error(`File ${name} was removed while it was being read`);
@@ -69,10 +69,8 @@ export function filesIn(connection: Connection, { file, file_part }: Tables): Sh
     },
 
     async remove(name) {
-      const found = await find(name);
-      if (found === undefined) return;
-      await connection.write(`DELETE FROM ${file} WHERE name = ? AND upload = ?`, [name, found.upload]);
-      await removeParts(found.upload);
+      await connection.write(`DELETE FROM ${file} WHERE name = ?`, [name]);
+      await removeUnusedParts();
     },
   };
 }

@@ -4,11 +4,11 @@ import type { PrimarySession } from "./primary-session.ts";
 
 /** Names are binary strings, so that the database's collation cannot equate two of them. */
 const COLUMNS = {
-  entry: "position BIGINT NOT NULL PRIMARY KEY, parts INT NOT NULL, bytes MEDIUMBLOB NOT NULL",
+  entry: "position BIGINT NOT NULL PRIMARY KEY, length BIGINT NOT NULL, bytes MEDIUMBLOB NOT NULL",
   entry_part:
     "position BIGINT NOT NULL, digest BINARY(32) NOT NULL, part INT NOT NULL, bytes MEDIUMBLOB NOT NULL, PRIMARY KEY (position, digest, part)",
   value: "name VARBINARY(255) NOT NULL PRIMARY KEY, value MEDIUMBLOB NOT NULL",
-  file: "name VARBINARY(255) NOT NULL PRIMARY KEY, upload BINARY(16) NOT NULL, parts INT NOT NULL",
+  file: "upload BINARY(16) NOT NULL PRIMARY KEY, name VARBINARY(255) UNIQUE, parts INT NOT NULL",
   file_part:
     "upload BINARY(16) NOT NULL, part INT NOT NULL, bytes MEDIUMBLOB NOT NULL, PRIMARY KEY (upload, part)",
   proof: "id TINYINT NOT NULL PRIMARY KEY, count BIGINT NOT NULL",
