@@ -247,6 +247,9 @@ if (postgresPrograms() === undefined) {
       const late = await holdfast(["serve", "--log", shared, "--data", folder.file("late")]);
       assert.equal(late.code, 4, late.stderr);
       assert.match(late.stderr, /^Error: The log has moved to .*back\nHint: .*--data/m);
+      const second = await holdfast(["log", "copy", shared, folder.file("second copy")]);
+      assert.equal(second.code, 4, second.stderr);
+      assert.match(second.stderr, /The log has moved to .*back\n/);
       await using again = await EngineProcess.start({ data: back });
       const result = await fetch(`${again.ingressUrl}/restate/workflow/steps/moved/attach`);
       assert.equal(await result.json(), STEPS);

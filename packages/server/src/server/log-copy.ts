@@ -15,7 +15,7 @@ import type { CheckpointStore, PartitionLog } from "@holdfast/storage";
 import { beginLog, forgetMoved, noteMoved } from "@holdfast/storage/backup";
 import { openDataDirectory } from "@holdfast/storage/data-directory";
 import { lockDirectory, NodeDisk } from "@holdfast/storage/internals";
-import { type EntryStore, NO_MARK_BYTES, SharedLog } from "@holdfast/storage/shared";
+import { type EntryStore, LogMovedError, NO_MARK_BYTES, SharedLog } from "@holdfast/storage/shared";
 
 import { backUp } from "../backup/engine-backup.ts";
 import { systemClock } from "../base/clock.ts";
@@ -25,7 +25,7 @@ import { Engine } from "../engine/engine.ts";
 import { identityKeyPath } from "../invoker/identity-key.ts";
 import { LOG_MARK_KEY } from "../partition/checkpointer.ts";
 import { EDITION } from "./cluster-server.ts";
-import { openEntries } from "./shared-log-system.ts";
+import { openEntries, reporting } from "./shared-log-system.ts";
 
 const FILE_MODE = 0o600;
 /** Effectively unlimited. The copy may use all disk bandwidth, because nothing else uses the data in the meantime. */
@@ -51,7 +51,7 @@ export async function copyToShared({ directory, url, onNotice }: CopyOptions): P
   await using opened = new AsyncDisposableStack();
   const data = await openDataDirectory(directory, { onWarning: onNotice });
   opened.defer(() => data.close());
-  const entries = await openEntries(url);
+  const entries = reporting(await openEntries(url));
   opened.defer(() => entries.close());
   await requireEmpty(entries);
   const engine = await recover(data.log, data.store, opened);
@@ -70,7 +70,10 @@ export async function copyToShared({ directory, url, onNotice }: CopyOptions): P
 async function requireEmpty(entries: EntryStore): Promise<void> {
   const { first, last } = await entries.range();
   if (last >= first || (await entries.files.list()).length > 0)
-    throw invalid("A log already exists at this address", "Use a different schema or name in the address.");
+    throw invalid(
+      "A log already exists at this address",
+      "Use a different schema, prefix or name in the address.",
+    );
 }
 
 /**
@@ -79,13 +82,14 @@ async function requireEmpty(entries: EntryStore): Promise<void> {
  */
 export async function copyToDirectory({ directory, url, onNotice }: CopyOptions): Promise<Copied> {
   await using opened = new AsyncDisposableStack();
-  const entries = await openEntries(url);
+  const entries = reporting(await openEntries(url));
   opened.defer(() => entries.close());
   new NodeDisk().makeDirectory(directory);
   const lock = await lockDirectory(directory);
   opened.defer(() => lock.release());
   const log = await SharedLog.open({ store: entries, writer: `copy ${directory}`, edition: EDITION });
   if (log.tail() < log.head()) throw invalid("No log exists at this address");
+  requireNotElsewhere(log, directory);
   const place = replicaDirectory(directory, onNotice);
   const store = await openReplica({ place, log, files: entries.files, onNotice });
   opened.defer(() => store.close());
@@ -97,6 +101,7 @@ export async function copyToDirectory({ directory, url, onNotice }: CopyOptions)
       throw new Error("The servers are writing faster than the copy can read: retry when the load is lower");
     if (!hasMoved(log) && (await log.lead())) await log.move(directory);
   }
+  requireNotElsewhere(log, directory);
   engine.follow({ position: log.tail(), payload: new Uint8Array(0) });
   await engine.checkpoint();
   const position = store.appliedPosition();
@@ -105,6 +110,12 @@ export async function copyToDirectory({ directory, url, onNotice }: CopyOptions)
   beginLog(join(directory, "log"), position + 1);
   forgetMoved(directory);
   return { position, bytes: 0 };
+}
+
+/** A second copy would repeat the work that was in flight. Only an interrupted copy to the same directory can be repeated. */
+function requireNotElsewhere(log: SharedLog, directory: string): void {
+  if (hasMoved(log) && log.end.writer !== directory)
+    throw new LogMovedError(`The log has moved to ${log.end.writer}`);
 }
 
 function hasMoved({ end }: SharedLog): boolean {

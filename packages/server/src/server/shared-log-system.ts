@@ -58,6 +58,8 @@ const HINTS: ReadonlyArray<readonly [RegExp, string]> = [
     /command denied|denied .* to database/i,
     "The database user needs these privileges: GRANT SELECT, INSERT, UPDATE, DELETE, CREATE ON name.* TO user.",
   ],
+  [/insecure transport/i, "Add tls=verified to the address."],
+  [/ENOENT/, "Check the file that the address names."],
   [/not support secure connection/i, "Enable TLS in the database, or add tls=off to the address."],
   [
     /certificate|altnames/i,
@@ -80,6 +82,29 @@ export async function reached<Answer>(asking: Promise<Answer>): Promise<Answer> 
     const reason = reasonOf(error);
     throw new LogUnreachableError(`The shared log did not respond: ${reason}`, { cause: error });
   }
+}
+
+/** Returns a store whose failures are `LogUnreachableError`s, for a command that does not retry. */
+export function reporting(entries: EntryStore): EntryStore {
+  const { files } = entries;
+  return {
+    localAddress: entries.localAddress,
+    range: () => reached(entries.range()),
+    beginAt: (position) => reached(entries.beginAt(position)),
+    put: (position, bytes) => reached(entries.put(position, bytes)),
+    read: (from) => reached(entries.read(from)),
+    ...(entries.readElsewhere && { readElsewhere: entries.readElsewhere.bind(entries) }),
+    trim: (upTo) => reached(entries.trim(upTo)),
+    agree: (name, value) => reached(entries.agree(name, value)),
+    recall: (name) => reached(entries.recall(name)),
+    files: {
+      list: () => reached(files.list()),
+      write: (...file) => reached(files.write(...file)),
+      read: (name) => files.read(name),
+      remove: (name) => reached(files.remove(name)),
+    },
+    close: () => entries.close(),
+  };
 }
 
 /** Connects to the shared log at `address`. Rejects with `LogUnreachableError`, or with `config-invalid` and a suggested fix. */

@@ -1,0 +1,43 @@
+/** Tests what operators see when the replication of a shared log in MariaDB changes. */
+
+import assert from "node:assert/strict";
+import { after, before, describe, it } from "node:test";
+
+import { EngineProcess, holdfast, TemporaryDirectory, until } from "@holdfast/testkit";
+import { lacksMysql, MysqlPair } from "@holdfast/testkit/mysql-pair";
+
+describe("with a shared log in MariaDB", { skip: lacksMysql("MariaDB") }, () => {
+  const folder = new TemporaryDirectory();
+  let pair: MysqlPair;
+  before(async () => void (pair = await MysqlPair.start("MariaDB")));
+  after(async () => {
+    await pair[Symbol.asyncDispose]();
+    folder[Symbol.dispose]();
+  });
+
+  it("a copy that the database interrupts fails as unreachable, and can be repeated", async () => {
+    const data = folder.file("alone");
+    await (await EngineProcess.start({ data })).stop();
+    const url = pair.url("prefix=copy");
+    await holdfast(["log", "copy", url, folder.file("creates the tables")]);
+    await pair.primary.query(
+      "CREATE TRIGGER holdfast.interrupt BEFORE INSERT ON holdfast.copy_file_part FOR EACH ROW KILL CONNECTION CONNECTION_ID()",
+    );
+    const interrupted = await holdfast(["log", "copy", data, url, "--json"]);
+    assert.match(interrupted.stdout + interrupted.stderr, /log-unreachable/);
+    await pair.primary.query("DROP TRIGGER holdfast.interrupt");
+    assert.equal((await holdfast(["log", "copy", data, url])).code, 0);
+  });
+
+  it("a running server warns when semi-synchronous replication is disabled", async () => {
+    const settings = { "log.url": pair.url("replication=optional") };
+    await using server = await EngineProcess.start({ data: folder.file("member"), settings });
+    assert.doesNotMatch(server.output, /semi-synchronous/);
+    await pair.primary.query(`SET GLOBAL ${pair.prefix}_enabled = OFF`);
+    try {
+      await until(() => server.output.includes("running without semi-synchronous replication"));
+    } finally {
+      await pair.primary.query(`SET GLOBAL ${pair.prefix}_enabled = ON`);
+    }
+  });
+});
