@@ -19,7 +19,8 @@ export interface CanaryView {
   readonly deployment: string;
   /**
    * "paused" and "waiting" are variants of "running", in which the canary keeps its traffic. "waiting" means that the step's
-   * duration has passed without enough data, or that the canary's instances are not healthy.
+   * duration has passed without enough data, that the canary's instances are not healthy, or that the step's region is not
+   * configured.
    */
   readonly state: CanaryState | "paused" | "waiting";
   /** The state and its reason, in complete sentences. */
@@ -103,9 +104,14 @@ function stateOf(
   const { state, pausedBy, reason = "The rollout starts when the deployment is healthy." } = canary;
   const step = canary.steps[canary.current];
   if (state !== "running" || step === undefined) return { state, summary: reason };
-  const share = regions.some(({ name }) => name === step.region)
-    ? `The canary receives ${step.percent}% of the requests in ${step.region}.`
-    : `The canary receives no requests in ${step.region}, because the region is not configured.`;
+  if (!regions.some(({ name }) => name === step.region)) {
+    const summary =
+      `The canary receives no requests in ${step.region}, because the region is not configured. ` +
+      "Restore the region, or abort the canary.";
+    if (pausedBy !== undefined) return { state: "paused", summary: `Paused by ${pausedBy}. ${summary}` };
+    return { state: "waiting", summary };
+  }
+  const share = `The canary receives ${step.percent}% of the requests in ${step.region}.`;
   const details = canary.problem === undefined ? share : `${canary.problem} ${share}`;
   if (pausedBy !== undefined) return { state: "paused", summary: `Paused by ${pausedBy}. ${details}` };
   if (canary.problem !== undefined) return { state: "waiting", summary: details };

@@ -168,6 +168,39 @@ describe("a deployment in a region that is no longer configured", () => {
     );
   });
 
+  it("keeps its canary if the only region of both versions is missing during the canary step", async (test) => {
+    await using world = await World.open();
+    const own = new CanaryWorld(world);
+    const { builder, recorder } = world.machine;
+    builder.settings = { regions: ["fra"] };
+    const live = await own.deployFirst();
+    const record = recorder.record.bind(recorder);
+    let renames = 0;
+    test.mock.method(recorder, "record", async (step, work) => {
+      if (step.name !== "canary") return record(step, work);
+      renames += 1;
+      await renameFirstRegion(world, "mistyped");
+      return record(step, work).finally(() => renameFirstRegion(world, "fra"));
+    });
+    const next = await world.deploy();
+    assert.deepEqual([renames, (await own.view(next)).state, own.live], [1, "running", live]);
+  });
+
+  it("gives only the missing region as the reason why its canary is waiting", async () => {
+    await using world = await World.open();
+    const own = new CanaryWorld(world);
+    await own.deployFirst();
+    const next = await world.deploy();
+    await renameFirstRegion(world, "renamed");
+    await world.advance("1m");
+    const { state, summary } = await own.view(next);
+    assert.equal(state, "waiting");
+    assert.equal(
+      summary,
+      "The canary receives no requests in fra, because the region is not configured. Restore the region, or abort the canary.",
+    );
+  });
+
   it("does not report a share of requests in that region if it is a canary", async () => {
     await using world = await World.open();
     const own = new CanaryWorld(world);
