@@ -15,6 +15,7 @@ import type { Instance, InstanceTrouble, WorkerReadiness } from "../model/interf
 import { readinessFieldsOf } from "../model/patch/worker-readiness.ts";
 import { parsePlan, type Plan } from "../model/plan.ts";
 import { isInScope, type Scope } from "../model/scope.ts";
+import { shouldRun, unexpectedStopText } from "../model/unexpected-stop.ts";
 import type { Worker } from "../model/workers.ts";
 import { readVariables } from "../workflows/desired-state.ts";
 import { branchesOf, type Branch } from "./branches.ts";
@@ -62,6 +63,8 @@ export interface EnvironmentView {
   readonly missingRegions?: readonly string[];
   /** The live deployment's workers that Slipway cannot run, because the deployment's first region is missing. */
   readonly unavailableWorkers?: readonly string[];
+  /** True if the live deployment is stopped although it should be running. */
+  readonly isStoppedUnexpectedly?: true;
   /** The notes of the live deployment. See `DeploymentDetail`. */
   readonly notes?: readonly string[];
   /** The newest deployment, regardless of its outcome. */
@@ -285,7 +288,7 @@ export class Views {
         revision: revisionOf(row, live?.liveAt ?? null, requests.get(row.id) ?? []),
         isStopped: row.isStopped === 1,
         instances: this.#instancesOf(live?.id),
-        ...(live && regionReportOf(this.#core.regions, live)),
+        ...(live && this.#reportOf(live, requests)),
         ...given("live", row.liveId),
         ...given("awaited", row.replacingId),
         ...given("liveNumber", live?.number ?? null),
@@ -297,6 +300,15 @@ export class Views {
       };
       return { projectId: row.projectId, view };
     });
+  }
+
+  /** Adds an unexpected stop to the regions' report. A request in flight is about to start, replace or stop the deployment. */
+  #reportOf(row: DeploymentRow, requests: ReadonlyMap<string, readonly RequestRow[]> | undefined) {
+    const report = regionReportOf(this.#core.regions, row);
+    if (row.status !== "stopped" || !shouldRun(row) || requests?.has(row.environmentId) === true)
+      return report;
+    const notes = [...(report.notes ?? []), `${unexpectedStopText(row.id)}.`];
+    return { ...report, notes, isStoppedUnexpectedly: true as const };
   }
 
   #instancesOf(deployment: string | undefined): EnvironmentView["instances"] {
@@ -357,7 +369,8 @@ export class Views {
     const earlierProject = await this.#earlierProject(row);
     const plan = parsePlan(row.plan);
     const instances = this.#placed(id);
-    const { notes } = regionReportOf(this.#core.regions, row);
+    const requests = row.status === "stopped" ? await requestsInFlight(database.read) : undefined;
+    const { notes } = this.#reportOf(row, requests);
     const workers = plan?.workers?.map(({ name, count }) => ({
       name,
       count,

@@ -94,6 +94,29 @@ it("doctor and status report workers whose region is no longer configured", asyn
   assert.match((await harness.run("status")).output, /live, workers unavailable/);
 });
 
+it("doctor and status report a live deployment that stays stopped after a failed restart", async () => {
+  await using harness = await CommandHarness.open();
+  const { world, url } = harness.api;
+  const [fra] = world.machine.regions;
+  world.machine.builder.settings = { regions: ["fra"], keepsFiles: true };
+  const live = await world.deploy();
+  const next = await world.begin();
+  for (const id of [live, next]) fra.broken.set(id, "exit code 1");
+  await world.advance("30s");
+  fra.broken.clear();
+  const { deployment } = await findingsOf(harness, url);
+  assert.equal(deployment?.isFine, false);
+  assert.ok(deployment.text.includes(`slipway wake ${live}`));
+  assert.deepEqual((await world.views.deployment(live)).notes, [`${deployment.text}.`]);
+  harness.isTerminal = true;
+  assert.match((await harness.run("status")).output, /stopped unexpectedly.*slipway wake/s);
+
+  const woken = world.environments.wakeDeployment(live, { actor: "ada" });
+  await world.advance("10s");
+  await woken;
+  assert.equal((await findingsOf(harness, url)).deployment, undefined);
+});
+
 it("doctor skips the region check while Slipway is starting", async () => {
   await using harness = await CommandHarness.open();
   const { regions } = await findingsOf(harness, undefined);

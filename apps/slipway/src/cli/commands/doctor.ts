@@ -9,6 +9,7 @@ import type { Command } from "commander";
 import { buildahVersion, describeBuildah } from "../../builders/dockerfile/buildah-version.ts";
 import { reasonOf } from "../../model/error-reason.ts";
 import { missingRegionText, unavailableWorkersText } from "../../model/missing-regions.ts";
+import { unexpectedStopText } from "../../model/unexpected-stop.ts";
 import { listen } from "../../network/listen.ts";
 import { readConfig, type Config, type GivenSettings } from "../../platform/config.ts";
 import { isAlive, readRunFacts, type RunFacts } from "../../platform/data-lock.ts";
@@ -128,7 +129,7 @@ async function findDatabase(config: Config, isRunning: boolean): Promise<readonl
   return [{ subject, ...(await examineRows(config, isRunning)) }];
 }
 
-/** Only the running server knows whether the edge replicas have its routes, and which regions it lacks. */
+/** Only the running server knows whether the edge replicas have its routes, which regions it lacks, and what is stopped. */
 async function findRegionProblems({ caller }: CommandContext, data: string): Promise<readonly Finding[]> {
   try {
     // All findings describe the server on this data directory, so use that server's own URL and token. The user's URL and
@@ -139,7 +140,7 @@ async function findRegionProblems({ caller }: CommandContext, data: string): Pro
     );
     const unserved = (await client.projects())
       .flatMap(({ environments }) => environments)
-      .flatMap(({ live = "", missingRegions = [], unavailableWorkers }) => [
+      .flatMap(({ live = "", missingRegions = [], unavailableWorkers, isStoppedUnexpectedly }) => [
         ...missingRegions.map((name) => ({
           subject: `region ${name}`,
           isFine: false,
@@ -148,6 +149,9 @@ async function findRegionProblems({ caller }: CommandContext, data: string): Pro
         ...(unavailableWorkers === undefined
           ? []
           : [{ subject: "workers", isFine: false, text: unavailableWorkersText(live, unavailableWorkers) }]),
+        ...(isStoppedUnexpectedly === true
+          ? [{ subject: "deployment", isFine: false, text: unexpectedStopText(live) }]
+          : []),
       ]);
     return [...lagging, ...unserved];
   } catch (error) {

@@ -126,6 +126,7 @@ function stateOf(
   {
     live,
     isStopped,
+    isStoppedUnexpectedly,
     awaited,
     instances,
     held,
@@ -137,6 +138,7 @@ function stateOf(
   if (deletion !== undefined) return `deletion due ${formatWhen(deletion.dueAt, now)}`;
   if (live === undefined) return "not live";
   if (isStopped) return "stopped";
+  if (isStoppedUnexpectedly === true) return "stopped unexpectedly";
   if (awaited !== undefined) return "requests waiting";
   if (instances.trouble !== undefined) return troubleWords(instances.trouble);
   // Having no instances is normal for an idle preview, unless a missing region prevents it from starting.
