@@ -488,7 +488,7 @@ describe("the route", () => {
       [
         `${type} in another user's chat`,
         403,
-        { ...submit({}), type, invocationId: "i", chatId: "c2" },
+        { ...submit({}), type, id: "s", invocationId: "i", chatId: "c2" },
       ] as const,
   );
   for (const [what, status, body, type = "application/json"] of [

@@ -344,6 +344,42 @@ describe("a page with messages that are queued behind an answer", () => {
       assert.deepEqual([(await harness.tab()).shown, harness.runs], [["Hi", "Wait.", "2", "3"], []]);
     });
 
+  it("stops the answer while a submission is stalled, and then that submission", async () => {
+    const gate = Promise.withResolvers<void>();
+    await using harness = await open(scriptedModel(["Wait.", hang], [hang]));
+    const tab = await harness.tab({}, async (url, init) => {
+      if (JSON.parse(init.body).submission?.message.parts[0].text === "2") await gate.promise;
+      return harness.fetch(url, init);
+    });
+    void tab.sendMessage({ text: "Hi" });
+    await until(() => tab.shown[1] === "Wait.");
+    const second = tab.sendMessage({ text: "2" });
+    await until(() => tab.status === "submitted");
+    const stopped = tab.holdfast.stop("c1");
+    await until(async () => (await harness.latest()).isUnfinished);
+    gate.resolve();
+    await Promise.all([stopped, second]);
+    assert.deepEqual((await harness.tab()).shown, ["Hi", "Wait.", "2"]);
+  });
+
+  it("does not stop a later answer when it retries a stop whose response was lost", async () => {
+    const gate = Promise.withResolvers<void>();
+    await using harness = await open(scriptedModel(["Wait.", () => gate.promise, "Done."]));
+    const other = await harness.tab();
+    let answered;
+    const tab = await harness.tab({}, async (url, init) => {
+      const response = await harness.fetch(url, init);
+      if (JSON.parse(init.body).type !== "stop" || answered !== undefined) return response;
+      answered = other.sendMessage({ text: "Hi" });
+      await until(() => other.shown[1] === "Wait.");
+      throw new TypeError("fetch failed");
+    });
+    await tab.holdfast.stop("c1");
+    gate.resolve();
+    await answered;
+    assert.deepEqual(other.shown, ["Hi", "Wait.Done."]);
+  });
+
   it("stops them from a page that was reloaded", async () => {
     await using harness = await open(scriptedModel(["Wait.", hang], [toolCall("pay")]));
     await (await begin(harness)).queue("2");

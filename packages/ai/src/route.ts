@@ -93,7 +93,8 @@ async function perform(
     case "submit":
       return Response.json({ invocationId: await submit(action.submission) });
     case "stop":
-      await call(client, chat.stop, chatId);
+      // Without the key, a retry could stop an answer that has started since.
+      await client.call(chat.stop, ...([chatId, undefined, { idempotencyKey: action.id }] as never));
       return Response.json({});
     default:
       return follow({ client, chat }, chatId, action);

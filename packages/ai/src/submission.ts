@@ -53,6 +53,6 @@ function responsesIn(message: UIMessage): ToolResponses {
 }
 
 /** Browsers provide `crypto.randomUUID` only in secure contexts. */
-function randomId(): string {
+export function randomId(): string {
   return crypto.getRandomValues(new Uint32Array(4)).join("-");
 }

@@ -4,7 +4,7 @@ import type { ChatRequestOptions, ChatTransport, UIMessage, UIMessageChunk } fro
 
 import { chunksOf } from "./message-chunks.ts";
 import { isSameQuestion, showsAll } from "./shown.ts";
-import { submissionOf } from "./submission.ts";
+import { randomId, submissionOf } from "./submission.ts";
 import { isSame, type Action, type Item, type Latest, type Rejected, type Submission } from "./wire.ts";
 
 /** Options of `HoldfastChatTransport`. */
@@ -36,6 +36,8 @@ type ChatState = {
   pending?: Pending;
   /** Settles when the chat's submissions and stops so far have their responses. */
   writes: Promise<unknown>;
+  /** The number of those requests that have no response yet. */
+  writeCount: number;
   /** The versions of each user message that the page may have shown before an edit, by ID. They identify a retry. */
   readonly known: Map<string, readonly UIMessage[]>;
   /** The IDs of the user messages whose submission the route has not confirmed. */
@@ -52,6 +54,8 @@ const RETRY_MS_MIN = 100;
 const RETRY_MS_MAX = 3_000;
 /** About a minute. */
 const FAILURES_MAX = 24;
+/** The time after which a submission or a stop is sent again, because later ones wait for its response. */
+const WRITE_MS = 60_000;
 
 /** A response that a retry would not change. */
 class RejectedError extends Error {}
@@ -104,7 +108,14 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
 
   /** Ends the chat's answer that is in flight, and those that are queued. A stream ends when its partial answer is stored. */
   async stop(chatId: string): Promise<void> {
-    await this.#write({ chatId }, { type: "stop" });
+    const state = this.#stateOf(chatId);
+    // A slow submission must not keep the current answer running. The second request stops that submission too.
+    if (state.writeCount > 0)
+      state.writes = Promise.allSettled([
+        state.writes,
+        this.#json({ chatId }, { type: "stop", id: randomId() }, WRITE_MS),
+      ]);
+    await this.#write({ chatId }, { type: "stop", id: randomId() });
   }
 
   async sendMessages(options: SendOptions<Message>): Promise<ReadableStream<UIMessageChunk>> {
@@ -172,7 +183,10 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   /** Sends a request after the chat's earlier ones, so that messages and stops take effect in the page's order. */
   #write<Result>(caller: Caller, action: Action): Promise<Result> {
     const state = this.#stateOf(caller.chatId);
-    const response = state.writes.then(() => this.#json<Result>(caller, action));
+    state.writeCount++;
+    const response = state.writes
+      .then(() => this.#json<Result>(caller, action, WRITE_MS))
+      .finally(() => state.writeCount--);
     state.writes = response.catch(() => undefined);
     return response;
   }
@@ -182,6 +196,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
       known: new Map(),
       unsent: new Set(),
       writes: Promise.resolve(),
+      writeCount: 0,
     };
     this.#chats.set(chatId, state);
     return state;
@@ -236,8 +251,11 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   }
 
   /** Every action is idempotent, so a request without a response can be retried. */
-  #json<Result>(caller: Caller, action: Action): Promise<Result> {
-    return retry(caller.abortSignal, async () => (await (await this.#post(caller, action)).json()) as Result);
+  #json<Result>(caller: Caller, action: Action, timeoutMs?: number): Promise<Result> {
+    return retry(caller.abortSignal, async () => {
+      const abortSignal = timeoutMs === undefined ? caller.abortSignal : AbortSignal.timeout(timeoutMs);
+      return (await (await this.#post({ ...caller, abortSignal }, action)).json()) as Result;
+    });
   }
 
   async #post({ chatId, headers: given, abortSignal }: Caller, action: Action): Promise<Response> {

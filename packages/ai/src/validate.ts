@@ -12,11 +12,11 @@ export function readAction(body: unknown): Action & { readonly chatId: string } 
   checkId(action["chatId"], "chatId");
   const { type, submission, after } = action;
   if (type === "submit" || type === "queued") readSubmission(submission);
+  else if (type === "stop") checkId(action["id"], "id");
   else if (type === "follow") {
     checkId(action["invocationId"], "invocationId");
     if (after !== undefined) checkId(after, "after");
-  } else
-    check(type === "messages" || type === "latest" || type === "stop", "The request has an unknown type");
+  } else check(type === "messages" || type === "latest", "The request has an unknown type");
   return body as Action & { readonly chatId: string };
 }
 

@@ -48,7 +48,7 @@ export type Action =
   /** Asks whether the history still lacks the message of a confirmed submission. */
   | { readonly type: "queued"; readonly submission: Submission }
   | { readonly type: "follow"; readonly invocationId: string; readonly after?: string | undefined }
-  | { readonly type: "stop" };
+  | { readonly type: "stop"; readonly id: string };
 
 /** Reports a permanent error in the response to "follow", whose status has already been sent. */
 export type Rejected = { readonly type: "rejected"; readonly message: string };
