@@ -89,6 +89,20 @@ for (const flavor of ["MySQL", "MariaDB"] as const)
       assert.equal(await count("files_file_part"), 2);
     });
 
+    it("a file survives a failed attempt to replace it", async (t) => {
+      const { files } = await open(t, "replace");
+      const contents = async function* (text: string) {
+        yield Buffer.from(text);
+        if (text === "failing") throw new Error("The writer has failed");
+      };
+      const read = async () => Buffer.concat(await Array.fromAsync(files.read("a"))).toString();
+      await files.write("a", contents("first"), 5);
+      await assert.rejects(files.write("a", contents("failing"), 7));
+      assert.equal(await read(), "first");
+      await files.write("a", contents("second"), 6);
+      assert.equal(await read(), "second");
+    });
+
     it("the tables of another program are left alone", async (t) => {
       await pair.primary.query("CREATE TABLE holdfast.shop_file (name TEXT) ENGINE = InnoDB");
       await assert.rejects(open(t, "shop"), /names conflict .*\(shop_file\)/);

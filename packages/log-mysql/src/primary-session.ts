@@ -52,7 +52,7 @@ export class PrimarySession {
   readonly #session: Session;
   /** The last reading of the status. The server was usable with this status. */
   #status: Variables = new Map();
-  /** Whether semi-synchronous replication is enabled. Any change of that setting also changes the status. */
+  /** Whether semi-synchronous replication is enabled. It is read again whenever the status changes. */
   #isSemiSync = true;
 
   /** Begins to connect. Call `begin` before any other method. */

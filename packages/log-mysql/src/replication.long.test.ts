@@ -173,6 +173,9 @@ for (const flavor of ["MySQL", "MariaDB"] as const)
       await (await open(`mysql://holdfast:secret@127.0.0.1:${port}/holdfast`)).put(2, bytes);
       // The old primary has no replica, so it cannot confirm that its rejection is current.
       await assert.rejects(store.put(3, bytes));
+      await pair.primary.query(`SET GLOBAL ${pair.prefix}_enabled = ON`);
+      await pair.rebuildReplica();
+      assert.equal(await store.put(3, bytes), "stored");
     });
 
     it("a database that the binary log omits is rejected", async (t) => {

@@ -32,7 +32,7 @@ export function filesIn(connection: Connection, { file, file_part }: Tables): Sh
 
     async write(name, contents) {
       // Assume that the writers of incomplete files have crashed.
-      await connection.write(`DELETE FROM ${file} WHERE name IS NULL OR name = ?`, [name]);
+      await connection.write(`DELETE FROM ${file} WHERE name IS NULL`, []);
       await removeUnusedParts();
       const upload = randomBytes(16);
       await connection.write(`INSERT INTO ${file} VALUES (?, NULL, 0)`, [upload]);
@@ -43,6 +43,9 @@ export function filesIn(connection: Connection, { file, file_part }: Tables): Sh
           [upload, parts++, part],
           LARGE_MS,
         );
+      // Deleting by ID keeps a statement that executes late from removing a newer file with this name.
+      for (const [replaced] of await connection.select(`SELECT upload FROM ${file} WHERE name = ?`, [name]))
+        await connection.write(`DELETE FROM ${file} WHERE upload = ?`, [replaced as Buffer]);
       const written = await connection.write(`UPDATE ${file} SET name = ?, parts = ? WHERE upload = ?`, [
         name,
         parts,
