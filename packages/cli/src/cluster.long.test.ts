@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
+import { renameSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
 
 import { connect } from "@holdfast/client";
@@ -250,6 +251,9 @@ if (postgresPrograms() === undefined) {
       const second = await holdfast(["log", "copy", shared, folder.file("second copy")]);
       assert.equal(second.code, 4, second.stderr);
       assert.match(second.stderr, /The log has moved to .*back\n/);
+      renameSync(back, folder.file("kept"));
+      assert.equal((await holdfast(["log", "copy", shared, back])).code, 4);
+      assert.equal((await holdfast(["log", "copy", shared, back, "--force"])).code, 0);
       await using again = await EngineProcess.start({ data: back });
       const result = await fetch(`${again.ingressUrl}/restate/workflow/steps/moved/attach`);
       assert.equal(await result.json(), STEPS);

@@ -1,6 +1,8 @@
 /** Tests what operators see when the replication of a shared log in MariaDB changes. */
 
 import assert from "node:assert/strict";
+import { existsSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 
 import { EngineProcess, holdfast, TemporaryDirectory, until } from "@holdfast/testkit";
@@ -15,18 +17,24 @@ describe("with a shared log in MariaDB", { skip: lacksMysql("MariaDB") }, () => 
     folder[Symbol.dispose]();
   });
 
-  it("a copy that the database interrupts fails as unreachable, and can be repeated", async () => {
+  it("a copy that the database interrupts fails as unreachable, and never leaves two usable locations", async () => {
     const data = folder.file("alone");
     await (await EngineProcess.start({ data })).stop();
     const url = pair.url("prefix=copy");
     await holdfast(["log", "copy", url, folder.file("creates the tables")]);
-    await pair.primary.query(
-      "CREATE TRIGGER holdfast.interrupt BEFORE INSERT ON holdfast.copy_file_part FOR EACH ROW KILL CONNECTION CONNECTION_ID()",
-    );
-    const interrupted = await holdfast(["log", "copy", data, url, "--json"]);
-    assert.match(interrupted.stdout + interrupted.stderr, /log-unreachable/);
-    await pair.primary.query("DROP TRIGGER holdfast.interrupt");
-    assert.equal((await holdfast(["log", "copy", data, url])).code, 0);
+    const copy = () => holdfast(["log", "copy", data, url, "--json"]);
+    // The update completes the checkpoint, so its outcome is unknown to the command.
+    for (const statement of ["INSERT", "UPDATE"]) {
+      await pair.primary.query(
+        `CREATE TRIGGER holdfast.interrupt BEFORE ${statement} ON holdfast.copy_file FOR EACH ROW KILL CONNECTION CONNECTION_ID()`,
+      );
+      const { stdout, stderr } = await copy();
+      assert.match(stdout + stderr, /log-unreachable/);
+      assert.equal(existsSync(join(data, "moved")), statement === "UPDATE");
+      await pair.primary.query("DROP TRIGGER holdfast.interrupt");
+    }
+    rmSync(join(data, "moved"));
+    assert.equal((await copy()).code, 0);
   });
 
   it("a running server warns when semi-synchronous replication is disabled", async () => {

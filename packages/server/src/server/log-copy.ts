@@ -14,7 +14,7 @@ import { HoldfastError, shownAddress } from "@holdfast/protocol";
 import type { CheckpointStore, PartitionLog } from "@holdfast/storage";
 import { beginLog, forgetMoved, noteMoved } from "@holdfast/storage/backup";
 import { openDataDirectory } from "@holdfast/storage/data-directory";
-import { lockDirectory, NodeDisk } from "@holdfast/storage/internals";
+import { lockDirectory, NodeDisk, STORE_FILE } from "@holdfast/storage/internals";
 import { type EntryStore, LogMovedError, NO_MARK_BYTES, SharedLog } from "@holdfast/storage/shared";
 
 import { backUp } from "../backup/engine-backup.ts";
@@ -40,6 +40,8 @@ export type CopyOptions = {
   /** The address of the shared log. */
   readonly url: string;
   readonly onNotice: (message: string) => void;
+  /** Copies a shared log although it has already moved to another directory. */
+  readonly force?: boolean;
 };
 
 /**
@@ -62,8 +64,16 @@ export async function copyToShared({ directory, url, onNotice }: CopyOptions): P
   const key = identityKeyPath(directory);
   if (existsSync(key)) await entries.agree("identity.pem", readFileSync(key));
   await using backup = await backUp(engine, { rateMax: RATE_MAX });
-  await entries.files.write(checkpointName(position), backup.contents, backup.bytes);
-  noteMoved(directory, shownAddress(url));
+  // The log becomes usable only after the last byte. Marking the directory before that keeps both from being usable at once.
+  const contents = async function* (): AsyncGenerator<Uint8Array> {
+    let remaining = backup.bytes;
+    for await (const piece of backup.contents) {
+      remaining -= piece.length;
+      if (remaining <= 0) noteMoved(directory, shownAddress(url));
+      yield piece;
+    }
+  };
+  await entries.files.write(checkpointName(position), contents(), backup.bytes);
   return { position, bytes: backup.bytes };
 }
 
@@ -80,7 +90,12 @@ async function requireEmpty(entries: EntryStore): Promise<void> {
  * Copies a shared log into a directory while its servers keep running, and then marks the log as moved. The servers then
  * stop, and a server can be started on the directory.
  */
-export async function copyToDirectory({ directory, url, onNotice }: CopyOptions): Promise<Copied> {
+export async function copyToDirectory({
+  directory,
+  url,
+  onNotice,
+  force = false,
+}: CopyOptions): Promise<Copied> {
   await using opened = new AsyncDisposableStack();
   const entries = reporting(await openEntries(url));
   opened.defer(() => entries.close());
@@ -89,7 +104,13 @@ export async function copyToDirectory({ directory, url, onNotice }: CopyOptions)
   opened.defer(() => lock.release());
   const log = await SharedLog.open({ store: entries, writer: `copy ${directory}`, edition: EDITION });
   if (log.tail() < log.head()) throw invalid("No log exists at this address");
-  requireNotElsewhere(log, directory);
+  // A second copy would repeat the work that was in flight. An interrupted copy has left its store in this directory.
+  const isResumed = log.end.writer === directory && existsSync(join(directory, STORE_FILE));
+  const requireUnmoved = (): void => {
+    if (hasMoved(log) && !isResumed && !force)
+      throw new LogMovedError(`The log has moved to ${log.end.writer}`);
+  };
+  requireUnmoved();
   const place = replicaDirectory(directory, onNotice);
   const store = await openReplica({ place, log, files: entries.files, onNotice });
   opened.defer(() => store.close());
@@ -97,11 +118,11 @@ export async function copyToDirectory({ directory, url, onNotice }: CopyOptions)
   // An earlier, interrupted copy might already have marked the log as moved.
   for (let tries = 0; !hasMoved(log); tries++) {
     for (const batch of await log.next()) engine.follow(batch);
+    requireUnmoved();
     if (tries > TRIES)
       throw new Error("The servers are writing faster than the copy can read: retry when the load is lower");
     if (!hasMoved(log) && (await log.lead())) await log.move(directory);
   }
-  requireNotElsewhere(log, directory);
   engine.follow({ position: log.tail(), payload: new Uint8Array(0) });
   await engine.checkpoint();
   const position = store.appliedPosition();
@@ -110,12 +131,6 @@ export async function copyToDirectory({ directory, url, onNotice }: CopyOptions)
   beginLog(join(directory, "log"), position + 1);
   forgetMoved(directory);
   return { position, bytes: 0 };
-}
-
-/** A second copy would repeat the work that was in flight. Only an interrupted copy to the same directory can be repeated. */
-function requireNotElsewhere(log: SharedLog, directory: string): void {
-  if (hasMoved(log) && log.end.writer !== directory)
-    throw new LogMovedError(`The log has moved to ${log.end.writer}`);
 }
 
 function hasMoved({ end }: SharedLog): boolean {

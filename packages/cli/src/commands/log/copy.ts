@@ -19,7 +19,12 @@ export const copy: Command = defineCommand({
     { name: "from", help: "source: a data directory or the URL of a shared log" },
     { name: "to", help: "destination: a shared log if the source is a directory, otherwise a directory" },
   ],
-  options: {},
+  options: {
+    force: {
+      type: "boolean",
+      help: "copy a shared log again although it has moved; steps since the first copy run again",
+    },
+  },
   examples: [
     {
       line: "holdfast log copy ./data postgres://db/holdfast",
@@ -30,7 +35,7 @@ export const copy: Command = defineCommand({
       help: "move a shared log to a data directory",
     },
   ],
-  async run({ args, out, environment }) {
+  async run({ args, options: { force }, out, environment }) {
     const [from = "", to = ""] = args;
     if (URL_FORM.test(from) === URL_FORM.test(to)) {
       throw new CliError(
@@ -47,6 +52,7 @@ export const copy: Command = defineCommand({
     const options = {
       directory,
       url: isToShared ? to : from,
+      force: force === true,
       onNotice: (message: string) => out.note(shownLine(message)),
     };
     try {
