@@ -35,6 +35,17 @@ describe("with a shared log in MariaDB", { skip: lacksMysql("MariaDB") }, () => 
     }
     rmSync(join(data, "moved"));
     assert.equal((await copy()).code, 0);
+
+    await (await EngineProcess.start({ data: folder.file("first"), settings: { "log.url": url } })).stop();
+    await pair.primary.query(
+      "CREATE TRIGGER holdfast.interrupt BEFORE INSERT ON holdfast.copy_entry FOR EACH ROW KILL CONNECTION CONNECTION_ID()",
+    );
+    const back = folder.file("back");
+    assert.notEqual((await holdfast(["log", "copy", url, back])).code, 0);
+    assert.ok(existsSync(join(back, "moved")));
+    await pair.primary.query("DROP TRIGGER holdfast.interrupt");
+    assert.equal((await holdfast(["log", "copy", url, back])).code, 0);
+    assert.ok(!existsSync(join(back, "moved")));
   });
 
   it("a running server warns when semi-synchronous replication is disabled", async () => {

@@ -112,6 +112,8 @@ export async function copyToDirectory({
   };
   requireUnmoved();
   const place = replicaDirectory(directory, onNotice);
+  // Until the copy is complete, a server must not start on this directory.
+  noteMoved(directory, shownAddress(url));
   const store = await openReplica({ place, log, files: entries.files, onNotice });
   opened.defer(() => store.close());
   const engine = await recover(log, store, opened);
