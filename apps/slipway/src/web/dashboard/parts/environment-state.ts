@@ -24,15 +24,18 @@ const ASLEEP: Life = {
   mark: "idle",
 };
 const FAILED: Life = { word: "Failed to start", words: "failed to start", mark: "fail" };
+const DOWN: Life = { word: "Stopped unexpectedly", words: "has stopped unexpectedly", mark: "fail" };
 export const DELETED: Life = { word: "Offline", words: "is offline", mark: "off" };
 export const LIVE: Life = { word: "Live", words: "is live", mark: "done" };
 
-export function lifeOf({ live, isStopped, awaited, instances, startFailure }: EnvironmentView): Life {
+export function lifeOf(environment: EnvironmentView): Life {
+  const { live, isStopped, isStoppedUnexpectedly, awaited, instances, startFailure } = environment;
   const { all, healthy, trouble } = instances;
   if (live === undefined) return NEVER;
   if (isStopped) return STOPPED;
   if (awaited !== undefined) return AWAITED;
-  if (all === 0) return startFailure === undefined ? ASLEEP : FAILED;
+  if (all === 0 && startFailure !== undefined) return FAILED;
+  if (all === 0) return isStoppedUnexpectedly === true ? DOWN : ASLEEP;
   if (trouble === undefined && healthy > 0) return LIVE;
   const words = trouble === undefined ? "is not responding" : troubleWords(trouble);
   return { word: `${words.charAt(0).toUpperCase()}${words.slice(1)}`, words, mark: "fail" };
