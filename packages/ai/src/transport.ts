@@ -52,9 +52,12 @@ type SendOptions<Message extends UIMessage> = Parameters<ChatTransport<Message>[
 
 const RETRY_MS_MIN = 100;
 const RETRY_MS_MAX = 3_000;
-/** About a minute. */
+/** About a minute, if the requests fail immediately. */
 const FAILURES_MAX = 24;
-/** The time after which a submission or a stop is sent again, because later ones wait for its response. */
+/**
+ * The time after which a submission or a stop is sent again, because later ones wait for its response. Each attempt gets
+ * that much more time, so that a slow upload completes.
+ */
 const WRITE_MS = 60_000;
 
 /** A response that a retry would not change. */
@@ -252,8 +255,10 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
 
   /** Every action is idempotent, so a request without a response can be retried. */
   #json<Result>(caller: Caller, action: Action, timeoutMs?: number): Promise<Result> {
+    let attempts = 0;
     return retry(caller.abortSignal, async () => {
-      const abortSignal = timeoutMs === undefined ? caller.abortSignal : AbortSignal.timeout(timeoutMs);
+      const abortSignal =
+        timeoutMs === undefined ? caller.abortSignal : AbortSignal.timeout(++attempts * timeoutMs);
       return (await (await this.#post({ ...caller, abortSignal }, action)).json()) as Result;
     });
   }
