@@ -23,14 +23,14 @@ describe("with a shared log in MariaDB", { skip: lacksMysql("MariaDB") }, () => 
     const url = pair.url("prefix=copy");
     await holdfast(["log", "copy", url, folder.file("creates the tables")]);
     const copy = () => holdfast(["log", "copy", data, url, "--json"]);
-    // The update completes the checkpoint, so its outcome is unknown to the command.
-    for (const statement of ["INSERT", "UPDATE"]) {
+    // The statement that completes the checkpoint deletes its old row, so its outcome is unknown to the command.
+    for (const statement of ["INSERT", "DELETE"]) {
       await pair.primary.query(
         `CREATE TRIGGER holdfast.interrupt BEFORE ${statement} ON holdfast.copy_file FOR EACH ROW KILL CONNECTION CONNECTION_ID()`,
       );
       const { stdout, stderr } = await copy();
       assert.match(stdout + stderr, /log-unreachable/);
-      assert.equal(existsSync(join(data, "moved")), statement === "UPDATE");
+      assert.equal(existsSync(join(data, "moved")), statement === "DELETE");
       await pair.primary.query("DROP TRIGGER holdfast.interrupt");
     }
     rmSync(join(data, "moved"));

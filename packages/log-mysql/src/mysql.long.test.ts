@@ -79,7 +79,7 @@ for (const flavor of ["MySQL", "MariaDB"] as const)
       };
       const interrupted = contents(() => fast.files.write("b", contents(), bytes.length));
       await assert.rejects(
-        slow.files.write("a", interrupted, bytes.length),
+        slow.files.write("b", interrupted, bytes.length),
         /removed while it was being written/,
       );
       assert.deepEqual(await slow.files.list(), ["b"]);

@@ -43,14 +43,9 @@ export function filesIn(connection: Connection, { file, file_part }: Tables): Sh
           [upload, parts++, part],
           LARGE_MS,
         );
-      // Deleting by ID keeps a statement that executes late from removing a newer file with this name.
-      for (const [replaced] of await connection.select(`SELECT upload FROM ${file} WHERE name = ?`, [name]))
-        await connection.write(`DELETE FROM ${file} WHERE upload = ?`, [replaced as Buffer]);
-      const written = await connection.write(`UPDATE ${file} SET name = ?, parts = ? WHERE upload = ?`, [
-        name,
-        parts,
-        upload,
-      ]);
+      // One statement names the upload and removes an older file with that name.
+      const complete = `REPLACE INTO ${file} SELECT upload, ?, ? FROM ${file} WHERE upload = ? FOR UPDATE`;
+      const written = await connection.write(complete, [name, parts, upload]);
       if (written === 0) throw new Error(`File ${name} was removed while it was being written`);
     },
 
