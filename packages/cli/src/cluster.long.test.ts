@@ -251,7 +251,9 @@ if (postgresPrograms() === undefined) {
       const second = await holdfast(["log", "copy", shared, folder.file("second copy")]);
       assert.equal(second.code, 4, second.stderr);
       assert.match(second.stderr, /The log has moved to .*back\n/);
+      // Another machine can have its copy of the log at the same path.
       renameSync(back, folder.file("kept"));
+      renameSync(folder.file("member"), back);
       assert.equal((await holdfast(["log", "copy", shared, back])).code, 4);
       assert.equal((await holdfast(["log", "copy", shared, back, "--force"])).code, 0);
       await using again = await EngineProcess.start({ data: back });

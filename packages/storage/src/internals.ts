@@ -17,6 +17,6 @@ export {
 export { chunkName, PLACE_BITS } from "./store/journal-place.ts";
 export { STORE_TABLES, unpackWrites } from "./store/packed-writes.ts";
 export { blobOf } from "./store/invocation-rows.ts";
-export { SqliteStore, STORE_FILE } from "./store/sqlite-store.ts";
+export { SqliteStore } from "./store/sqlite-store.ts";
 export { StoreRows } from "./store/store-rows.ts";
 export { startWorker } from "./worker-source.ts";

@@ -7,14 +7,14 @@
  * starts after position 1 and has no checkpoint, so it never starts with empty data.
  */
 
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { HoldfastError, shownAddress } from "@holdfast/protocol";
 import type { CheckpointStore, PartitionLog } from "@holdfast/storage";
-import { beginLog, forgetMoved, noteMoved } from "@holdfast/storage/backup";
+import { beginLog, forgetMoved, hasMoved as isMarkedMoved, noteMoved } from "@holdfast/storage/backup";
 import { openDataDirectory } from "@holdfast/storage/data-directory";
-import { lockDirectory, NodeDisk, STORE_FILE } from "@holdfast/storage/internals";
+import { lockDirectory, NodeDisk } from "@holdfast/storage/internals";
 import { type EntryStore, LogMovedError, NO_MARK_BYTES, SharedLog } from "@holdfast/storage/shared";
 
 import { backUp } from "../backup/engine-backup.ts";
@@ -28,6 +28,8 @@ import { EDITION } from "./cluster-server.ts";
 import { openEntries, reporting } from "./shared-log-system.ts";
 
 const FILE_MODE = 0o600;
+/** Exists in a destination directory from just before the log moves there until the copy is complete. */
+const CLAIM_FILE = "copying";
 /** Effectively unlimited. The copy may use all disk bandwidth, because nothing else uses the data in the meantime. */
 const RATE_MAX = 1024 ** 4;
 /** The maximum number of attempts to take over the log. An attempt fails if the leader has just written to it. */
@@ -104,8 +106,9 @@ export async function copyToDirectory({
   opened.defer(() => lock.release());
   const log = await SharedLog.open({ store: entries, writer: `copy ${directory}`, edition: EDITION });
   if (log.tail() < log.head()) throw invalid("No log exists at this address");
-  // A second copy would repeat the work that was in flight. An interrupted copy has left its store in this directory.
-  const isResumed = log.end.writer === directory && existsSync(join(directory, STORE_FILE));
+  // A second copy would repeat the work that was in flight. The path alone could be that of another machine.
+  const claim = join(directory, CLAIM_FILE);
+  const isResumed = log.end.writer === directory && existsSync(claim);
   const requireUnmoved = (): void => {
     if (hasMoved(log) && !isResumed && !force)
       throw new LogMovedError(`The log has moved to ${log.end.writer}`);
@@ -113,17 +116,20 @@ export async function copyToDirectory({
   requireUnmoved();
   const place = replicaDirectory(directory, onNotice);
   // Until the copy is complete, a server must not start on this directory.
-  noteMoved(directory, shownAddress(url));
+  if (!isMarkedMoved(directory)) noteMoved(directory, shownAddress(url));
   const store = await openReplica({ place, log, files: entries.files, onNotice });
   opened.defer(() => store.close());
   const engine = await recover(log, store, opened);
+  requireUnmoved();
   // An earlier, interrupted copy might already have marked the log as moved.
   for (let tries = 0; !hasMoved(log); tries++) {
     for (const batch of await log.next()) engine.follow(batch);
     requireUnmoved();
     if (tries > TRIES)
       throw new Error("The servers are writing faster than the copy can read: retry when the load is lower");
-    if (!hasMoved(log) && (await log.lead())) await log.move(directory);
+    if (hasMoved(log) || !(await log.lead())) continue;
+    writeFileSync(claim, "", { mode: FILE_MODE, flush: true });
+    if (!(await log.move(directory))) rmSync(claim);
   }
   engine.follow({ position: log.tail(), payload: new Uint8Array(0) });
   await engine.checkpoint();
@@ -132,6 +138,7 @@ export async function copyToDirectory({
   if (key !== undefined) writeFileSync(identityKeyPath(directory), key, { mode: FILE_MODE });
   beginLog(join(directory, "log"), position + 1);
   forgetMoved(directory);
+  rmSync(claim, { force: true });
   return { position, bytes: 0 };
 }
 

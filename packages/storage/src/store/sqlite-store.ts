@@ -38,7 +38,7 @@ import {
 } from "./store.ts";
 import { keyOf, selectKey } from "./stored-key.ts";
 
-export const STORE_FILE = "checkpoint.db";
+const FILE_NAME = "checkpoint.db";
 const DIRECTORY_MODE = 0o700;
 /** How long a copy waits for queries that are reading an older snapshot, and how often it retries, in milliseconds. */
 const COPY_PATIENCE_MS = 60_000;
@@ -87,7 +87,7 @@ export class SqliteStore implements CheckpointStore {
   /** Opens the store. Creates the directory and the file if needed. Fails with `StoreFormatError` or `StoreCorruptError`. */
   static async open(options: SqliteStoreOptions): Promise<SqliteStore> {
     mkdirSync(options.dir, { recursive: true, mode: DIRECTORY_MODE });
-    const path = join(options.dir, STORE_FILE);
+    const path = join(options.dir, FILE_NAME);
     await prepareStoreFile(path, options);
     const reader = openForReading(path);
     try {

@@ -48,6 +48,11 @@ export const copy: Command = defineCommand({
       );
     }
     const isToShared = URL_FORM.test(to);
+    if (isToShared && force === true)
+      throw new CliError("usage", "--force applies only if the source is a shared log", {
+        exitCode: ExitCode.usage,
+        hint: "Repeat the command without --force.",
+      });
     const directory = resolve(environment.directory, isToShared ? from : to);
     const options = {
       directory,
