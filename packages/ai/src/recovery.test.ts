@@ -420,6 +420,23 @@ describe("a page with messages that are queued behind an answer", () => {
   });
 });
 
+it("a stop is sent again after a timeout, with more time only after a timeout", async (t) => {
+  const outcomes = ["unavailable", "timeout", "timeout", "timeout", "ok"];
+  const timeouts = t.mock.method(AbortSignal, "timeout", () =>
+    outcomes[0] === "timeout" ? AbortSignal.abort() : new AbortController().signal,
+  );
+  const fetch = async (_url, { signal }) => {
+    const outcome = outcomes.shift();
+    signal.throwIfAborted();
+    return Response.json({}, { status: outcome === "ok" ? 200 : 503 });
+  };
+  await new HoldfastChatTransport({ fetch }).stop("c1");
+  assert.deepEqual(
+    timeouts.mock.calls.map((call) => call.arguments[0] / 60_000),
+    [1, 1, 2, 4, 4],
+  );
+});
+
 describe("the history", () => {
   for (const callback of ["prepareStep", "toModelOutput", "onStepEnd"])
     for (const Failure of [Error, TerminalError])

@@ -54,11 +54,10 @@ const RETRY_MS_MIN = 100;
 const RETRY_MS_MAX = 3_000;
 /** About a minute, if the requests fail immediately. */
 const FAILURES_MAX = 24;
-/**
- * The time after which a submission or a stop is sent again, because later ones wait for its response. Each attempt gets
- * that much more time, so that a slow upload completes.
- */
+/** The time after which a submission or a stop is sent again, because later ones wait for its response. */
 const WRITE_MS = 60_000;
+/** That time doubles after each timeout, up to this factor, so that a slow upload completes. */
+const WRITE_FACTOR_MAX = 4;
 
 /** A response that a retry would not change. */
 class RejectedError extends Error {}
@@ -255,11 +254,14 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
 
   /** Every action is idempotent, so a request without a response can be retried. */
   #json<Result>(caller: Caller, action: Action, timeoutMs?: number): Promise<Result> {
-    let attempts = 0;
+    let timeout: AbortSignal | undefined;
+    let factor = 1;
     return retry(caller.abortSignal, async () => {
-      const abortSignal =
-        timeoutMs === undefined ? caller.abortSignal : AbortSignal.timeout(++attempts * timeoutMs);
-      return (await (await this.#post({ ...caller, abortSignal }, action)).json()) as Result;
+      if (timeout?.aborted === true) factor = Math.min(2 * factor, WRITE_FACTOR_MAX);
+      timeout = timeoutMs === undefined ? undefined : AbortSignal.timeout(factor * timeoutMs);
+      return (await (
+        await this.#post({ ...caller, abortSignal: timeout ?? caller.abortSignal }, action)
+      ).json()) as Result;
     });
   }
 
