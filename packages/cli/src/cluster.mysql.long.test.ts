@@ -1,7 +1,7 @@
 /** Tests what operators see when the replication of a shared log in MariaDB changes. */
 
 import assert from "node:assert/strict";
-import { existsSync, rmSync } from "node:fs";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 
@@ -34,6 +34,7 @@ describe("with a shared log in MariaDB", { skip: lacksMysql("MariaDB") }, () => 
       await pair.primary.query("DROP TRIGGER holdfast.interrupt");
     }
     rmSync(join(data, "moved"));
+    assert.equal((await holdfast(["log", "copy", data, url, "--force"])).code, 2);
     assert.equal((await copy()).code, 0);
 
     await (await EngineProcess.start({ data: folder.file("first"), settings: { "log.url": url } })).stop();
@@ -46,6 +47,17 @@ describe("with a shared log in MariaDB", { skip: lacksMysql("MariaDB") }, () => 
     await pair.primary.query("DROP TRIGGER holdfast.interrupt");
     assert.equal((await holdfast(["log", "copy", url, back])).code, 0);
     assert.ok(!existsSync(join(back, "moved")));
+
+    // These are the files of a copy that was interrupted after it had claimed a position.
+    const [{ last }] = await pair.primary.query("SELECT MAX(position) AS last FROM holdfast.copy_entry");
+    rmSync(join(back, "log"), { recursive: true });
+    for (const [position, code] of [
+      [last - 2, 4],
+      [last, 0],
+    ]) {
+      writeFileSync(join(back, "copying"), String(position));
+      assert.equal((await holdfast(["log", "copy", url, back])).code, code);
+    }
   });
 
   it("a running server warns when semi-synchronous replication is disabled", async () => {

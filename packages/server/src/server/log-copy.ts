@@ -28,7 +28,7 @@ import { EDITION } from "./cluster-server.ts";
 import { openEntries, reporting } from "./shared-log-system.ts";
 
 const FILE_MODE = 0o600;
-/** Exists in a destination directory from just before the log moves there until the copy is complete. */
+/** Has the position of the entry that moves the log to this directory. It is removed when the copy is complete. */
 const CLAIM_FILE = "copying";
 /** Effectively unlimited. The copy may use all disk bandwidth, because nothing else uses the data in the meantime. */
 const RATE_MAX = 1024 ** 4;
@@ -108,7 +108,8 @@ export async function copyToDirectory({
   if (log.tail() < log.head()) throw invalid("No log exists at this address");
   // A second copy would repeat the work that was in flight. The path alone could be that of another machine.
   const claim = join(directory, CLAIM_FILE);
-  const isResumed = log.end.writer === directory && existsSync(claim);
+  const isResumed =
+    log.end.writer === directory && existsSync(claim) && readFileSync(claim, "utf8") === String(log.tail());
   const requireUnmoved = (): void => {
     if (hasMoved(log) && !isResumed && !force)
       throw new LogMovedError(`The log has moved to ${log.end.writer}`);
@@ -128,8 +129,8 @@ export async function copyToDirectory({
     if (tries > TRIES)
       throw new Error("The servers are writing faster than the copy can read: retry when the load is lower");
     if (hasMoved(log) || !(await log.lead())) continue;
-    writeFileSync(claim, "", { mode: FILE_MODE, flush: true });
-    if (!(await log.move(directory))) rmSync(claim);
+    writeFileSync(claim, String(log.tail() + 1), { mode: FILE_MODE, flush: true });
+    await log.move(directory);
   }
   engine.follow({ position: log.tail(), payload: new Uint8Array(0) });
   await engine.checkpoint();
