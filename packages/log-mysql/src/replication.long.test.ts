@@ -131,6 +131,8 @@ for (const flavor of ["MySQL", "MariaDB"] as const)
       await leader.lead();
       const idle = await open();
       await idle.range();
+      // With the primary's settings, the replica would wait for a replica of its own before it applied anything more.
+      await pair.untilApplied();
       await pair.replica.query("SET GLOBAL read_only = OFF");
       await pair.replica.query(`SET GLOBAL ${pair.prefix}_enabled = ON`);
       const { port } = pair.replica;

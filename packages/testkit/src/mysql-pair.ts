@@ -165,7 +165,7 @@ export class MysqlPair implements AsyncDisposable {
     const { replica } = this;
     await replica.query("STOP REPLICA IO_THREAD");
     await replica.query("START REPLICA SQL_THREAD");
-    await until(() => this.#hasAppliedAll(), "the replica to apply its relay log");
+    await this.untilApplied();
     for (const statement of [
       "STOP REPLICA",
       "RESET REPLICA ALL",
@@ -174,6 +174,10 @@ export class MysqlPair implements AsyncDisposable {
     ])
       await replica.query(statement);
     [this.primary, this.replica] = [replica, this.primary];
+  }
+
+  async untilApplied(): Promise<void> {
+    await until(() => this.#hasAppliedAll(), "the replica to apply its relay log");
   }
 
   async #hasAppliedAll(): Promise<boolean> {
