@@ -56,7 +56,7 @@ const RETRY_MS_MAX = 3_000;
 const FAILURES_MAX = 24;
 /** The time after which a submission or a stop is sent again, because later ones wait for its response. */
 const WRITE_MS = 60_000;
-/** That time doubles after each timeout, up to this factor, so that a slow upload completes. */
+/** The timeout doubles each time it expires, up to this factor. Slower uploads fail. */
 const WRITE_FACTOR_MAX = 4;
 
 /** A response that a retry would not change. */

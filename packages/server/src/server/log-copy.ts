@@ -28,7 +28,7 @@ import { EDITION } from "./cluster-server.ts";
 import { openEntries, reporting } from "./shared-log-system.ts";
 
 const FILE_MODE = 0o600;
-/** Has the position of the entry that moves the log to this directory. It is removed when the copy is complete. */
+/** Contains the position at which this copy tries to store its `moved` entry. It is removed when the copy is complete. */
 const CLAIM_FILE = "copying";
 /** Effectively unlimited. The copy may use all disk bandwidth, because nothing else uses the data in the meantime. */
 const RATE_MAX = 1024 ** 4;
