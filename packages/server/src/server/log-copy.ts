@@ -66,7 +66,7 @@ export async function copyToShared({ directory, url, onNotice }: CopyOptions): P
   const key = identityKeyPath(directory);
   if (existsSync(key)) await entries.agree("identity.pem", readFileSync(key));
   await using backup = await backUp(engine, { rateMax: RATE_MAX });
-  // The log becomes usable only after the last byte. Marking the directory before that keeps both from being usable at once.
+  // The log becomes usable after the last byte. The directory is marked before that, so the two are never both usable.
   const contents = async function* (): AsyncGenerator<Uint8Array> {
     let remaining = backup.bytes;
     for await (const piece of backup.contents) {
