@@ -45,7 +45,7 @@ it("the outbox and the shared log leave no state in a pooled session", { skip: l
     const url = pooler.url(direct);
     const admin = await openOutbox(inner, direct);
     await admin.run("ALTER ROLE postgres SET default_transaction_isolation = 'serializable'");
-    const { run, insert, created, emptied } = await openOutbox(inner, url);
+    const { run, insert, emptied } = await openOutbox(inner, url);
     const state = () =>
       run(`SELECT name, setting FROM pg_settings WHERE name NOT LIKE 'plpgsql.%'
         UNION ALL SELECT name, statement FROM pg_prepared_statements
@@ -54,7 +54,8 @@ it("the outbox and the shared log leave no state in a pooled session", { skip: l
         UNION ALL SELECT 'session', pg_backend_pid()::text`);
     const before = await state();
     const { calls } = await serveOutbox(inner, { "log.url": url, "outbox.url": url });
-    await created();
+    // Poll without the pooler. The test's pool disconnects after a failed query, which can make PgBouncer replace its session.
+    await admin.created();
     await insert({ handler: "mail/send", input: "1" });
     await emptied();
     await until(() => calls.length === 1);
