@@ -236,7 +236,15 @@ export class Kafka {
     const start = progressOf(id).start.tryGet(this.#engine.tables, START);
     const uncommitted = start?.final?.isCommitted === false ? start.final : undefined;
     const stored = storedOffsets(this.#engine.tables, id) ?? uncommitted;
-    if (stored === undefined) return start;
+    if (stored === undefined) {
+      // The group still has the offsets that an earlier subscription committed.
+      if (start?.final !== undefined) return start;
+      this.#settings.onWarning(
+        `Subscription ${id} is being deleted, but has no final offsets to commit, because it never reached its topic. ` +
+          "To continue in another installation without skipping records, subscribe there with auto.offset.reset=earliest",
+      );
+      return start;
+    }
     try {
       await reader.commitFinal(groupId, stored);
       return { final: { ...stored, isCommitted: true } };

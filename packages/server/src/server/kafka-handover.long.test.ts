@@ -200,6 +200,36 @@ describe("the start of a Kafka subscription", { skip: lacksKafka() }, () => {
     await expectInputs(1, 2);
   });
 
+  for (const reason of ["the broker is unreachable", "the topic does not exist"])
+    it(`warns if a deletion commits nothing because ${reason}, and a move with earliest skips nothing`, async (t) => {
+      const [old, next] = [await prepare(t), await prepare(t)];
+      const isUnreachable = reason === "the broker is unreachable";
+      const topic = isUnreachable ? old.topic : `${old.topic}-later`;
+      await old.setReachable(!isUnreachable);
+      await old.remove(await old.subscribe(`own/${topic}`, "cart/add", {}));
+      assert.match(old.output(), /has no final offsets to commit.*auto\.offset\.reset=earliest/);
+      if (!isUnreachable) await broker.createTopic({ name: topic });
+      await broker.produce(topic, numbered([1, 2]));
+      await next.subscribe(`own/${topic}`, "cart/add", {
+        "group.id": old.topic,
+        "auto.offset.reset": "earliest",
+      });
+      await next.expectInputs(1, 2);
+    });
+
+  it("moves to another installation with earliest, and repeats nothing", async (t) => {
+    const [old, next] = [await prepare(t), await prepare(t)];
+    await old.remove(await old.begin());
+    assert.doesNotMatch(old.output(), /final offsets/);
+    await old.produce(3);
+    await next.subscribe(`own/${old.topic}`, "cart/add", {
+      "group.id": old.topic,
+      "auto.offset.reset": "earliest",
+    });
+    await old.produce(4);
+    await next.expectInputs(3, 4);
+  });
+
   it("does not mistake a misconfigured connection for an unknown topic", async (t) => {
     const { topic, properties, send, create, setReachable, produce, expectInputs } = await prepare(t);
     await broker.produce(topic, [{ key: "k", value: "0", timestamp: 1n }]);
