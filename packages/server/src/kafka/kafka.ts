@@ -166,9 +166,8 @@ export class Kafka {
         throw conflict(`subscription ${same.id} has the same source and sink, but different options`);
       }
       // The subscriptions would overwrite each other's commits, so one could start after records that only the other has read.
-      const conflicting =
-        groupId && siblings.find(({ reader }) => reader.properties?.["group.id"] === groupId);
-      if (conflicting)
+      const conflicting = siblings.find(({ reader }) => reader.groupId === groupId);
+      if (conflicting !== undefined)
         throw conflict(
           `subscription ${conflicting.id} reads the topic with the same group.id, so set a different one`,
         );
@@ -191,10 +190,10 @@ export class Kafka {
       await reader.close();
       // Proposals are applied in order, so the offsets are final and durable after this one.
       await this.#store([]);
-      const groupId = reader.properties === undefined ? subscription.groupId : reader.properties["group.id"];
-      const start = groupId === undefined ? undefined : await this.#finish(id, reader, groupId);
+      const { groupId } = reader;
+      const start = await this.#finish(id, reader);
       const handover =
-        groupId === undefined || start === undefined
+        start === undefined
           ? []
           : handOver(this.#engine.tables, subscription, { groupId, start, deletedAt: this.#engine.now() });
       const detail = `${sourceOf(subscription)} to ${sinkOf(subscription)}`;
@@ -232,7 +231,7 @@ export class Kafka {
   }
 
   /** Tries to commit the final offsets of a closed reader, and returns the start for its successor. */
-  async #finish(id: string, reader: Reader, groupId: string): Promise<Start | undefined> {
+  async #finish(id: string, reader: Reader): Promise<Start | undefined> {
     const start = progressOf(id).start.tryGet(this.#engine.tables, START);
     const uncommitted = start?.final?.isCommitted === false ? start.final : undefined;
     const stored = storedOffsets(this.#engine.tables, id) ?? uncommitted;
@@ -246,7 +245,7 @@ export class Kafka {
       return start;
     }
     try {
-      await reader.commitFinal(groupId, stored);
+      await reader.commitFinal(stored);
       return { final: { ...stored, isCommitted: true } };
     } catch (error) {
       this.#settings.onWarning(

@@ -30,6 +30,8 @@ const [RESPONSE_MS, CLOSE_MS] = [5_000, 1_000];
 export class Reader {
   /** The cluster's properties, overridden by the subscription's options. Undefined if the cluster does not exist. */
   readonly properties: KafkaProperties | undefined;
+  /** The consumer group. It defaults to the subscription's ID. */
+  readonly groupId: string;
   readonly delivery: Delivery;
   /** The end offset of each partition at the last review. */
   ends: readonly bigint[] | undefined;
@@ -49,7 +51,9 @@ export class Reader {
   constructor(parts: DeliveryParts, properties: KafkaProperties | undefined, previous: Reader | undefined) {
     this.#parts = parts;
     this.properties = properties;
-    this.#consumption = consumptionOf(properties ?? parts.subscription.options);
+    const { id, groupId, options } = parts.subscription;
+    this.groupId = (properties === undefined ? groupId : properties["group.id"]) ?? id;
+    this.#consumption = consumptionOf(properties ?? options);
     this.delivery = new Delivery(parts, this.#consumption);
     if (previous !== undefined) previous.#closing.abort();
     this.#running = Promise.resolve(previous && previous.#running).then(() => this.#run());
@@ -79,22 +83,22 @@ export class Reader {
   /** Closes the reader and commits its final offsets. Rejects if that fails. The next start does not depend on the commit. */
   async shutDown(): Promise<void> {
     const { engine, subscription } = this.#parts;
-    const [{ groupId }, failing] = [this.#consumption, this.#failing];
+    const failing = this.#failing;
     await this.close();
     const stored = storedOffsets(engine.tables, subscription.id);
-    if (groupId === undefined || stored === undefined) return;
+    if (stored === undefined) return;
     if (failing !== undefined) throw new Error(failing.message);
     if (!(await within(RESPONSE_MS, this.delivery.flush())))
       throw new Error("The log was not written in time");
-    await this.commitFinal(groupId, stored);
+    await this.commitFinal(stored);
   }
 
   /**
    * Commits the final offsets of a closed reader, so that another consumer of its group can continue exactly there. Rejects
    * if the commit fails or takes too long. The offsets must be durable.
    */
-  async commitFinal(groupId: string, { topicId, offsets }: TopicOffsets): Promise<void> {
-    const client = await this.#connect(groupId);
+  async commitFinal({ topicId, offsets }: TopicOffsets): Promise<void> {
+    const client = await this.#connect();
     const commit = async (): Promise<void> => {
       const layout = await client.layout();
       // Kafka stores offsets by topic name, so they would skip records of the new topic.
@@ -113,10 +117,10 @@ export class Reader {
     return client.commit(layout, marked(engine.tables, subscription.id, layout.id, offsets));
   }
 
-  async #connect(groupId: string): Promise<TopicClient> {
+  async #connect(): Promise<TopicClient> {
     const { cluster, topic } = this.#parts.subscription;
     if (this.properties === undefined) throw new HoldfastError("kafka-cluster-not-found", { name: cluster });
-    return await TopicClient.open(topic, groupId, this.properties);
+    return await TopicClient.open(topic, this.groupId, this.properties);
   }
 
   async #run(): Promise<void> {
@@ -142,7 +146,7 @@ export class Reader {
 
   async #session(): Promise<void> {
     const { engine, subscription } = this.#parts;
-    const client = await this.#connect(this.#consumption.groupId ?? subscription.id);
+    const client = await this.#connect();
     const ending = new AbortController();
     const end = (): void => ending.abort();
     const { signal } = ending;

@@ -113,7 +113,11 @@ it("clusters and subscriptions are created once, audited and deleted, and hide t
   const deleted = await send("DELETE", `/v3/subscriptions/${detail.id}`);
   assert.deepEqual([deleted.status, deleted.text], [202, ""]);
   assert.equal((await send("DELETE", "/kafka-clusters/main")).status, 202);
-  assert.deepEqual(stored(), []);
+  // Only the position for a successor remains.
+  assert.deepEqual(
+    stored().map(([key]) => key.split("/")[2]),
+    ["handover"],
+  );
   assert.deepEqual((await get("/audit")).items.map(({ action }) => action).toReversed(), [
     "create Kafka cluster",
     "update Kafka cluster",

@@ -172,7 +172,7 @@ describe("the start of a Kafka subscription", { skip: lacksKafka() }, () => {
     const subscription = { id: "sub_1", cluster: "own", topic, options: {} };
     const reader = new Reader({ engine: server.engine, subscription }, properties, undefined);
     await reader.close();
-    await assert.rejects(reader.commitFinal(topic, { topicId: "old", offsets: ["2"] }), /recreated/);
+    await assert.rejects(reader.commitFinal({ topicId: "old", offsets: ["2"] }), /recreated/);
     assert.equal(await committed(topic), -1);
   });
 
@@ -229,6 +229,28 @@ describe("the start of a Kafka subscription", { skip: lacksKafka() }, () => {
     await old.produce(4);
     await next.expectInputs(3, 4);
   });
+
+  for (const ending of ["a deletion", "a move", "a shutdown"])
+    it(`continues the default group, which is the subscription's ID, after ${ending}`, async (t) => {
+      const old = await prepare(t);
+      const next = ending === "a deletion" ? old : await prepare(t);
+      for (const { send } of [old, next])
+        await send("PATCH", "/kafka-clusters/own", { properties: { "bootstrap.servers": broker.address } });
+      const first = await old.subscribe(`own/${old.topic}`, "cart/add", {});
+      await old.produce(1, 2);
+      await old.inputs(2);
+      const twin = {
+        source: `kafka://own/${old.topic}`,
+        sink: "service://mail/send",
+        options: { "group.id": first.id },
+      };
+      assert.equal((await old.send("POST", "/subscriptions", twin)).status, 409);
+      await (ending === "a shutdown" ? old.server.close() : old.remove(first));
+      assert.equal(await committed(first.id), 2);
+      await old.produce(3);
+      await next.subscribe(`own/${old.topic}`, "cart/add", { "group.id": first.id });
+      await next.expectInputs(...(next === old ? [1, 2, 3] : [3]));
+    });
 
   it("does not mistake a misconfigured connection for an unknown topic", async (t) => {
     const { topic, properties, send, create, setReachable, produce, expectInputs } = await prepare(t);
