@@ -45,7 +45,14 @@ it("kafka-clusters and subscriptions create, show and delete", async (t) => {
   );
   assert.match(await text("subscriptions", "describe", id), /Last error .*ECONNREFUSED/);
   assert.match((await run("kafka-clusters", "delete", "main")).stderr, new RegExp(`${id} uses the cluster`));
-  await text("subscriptions", "delete", id);
+  const described = await text("subscriptions", "describe", id);
+  const deleted = await run("subscriptions", "delete", id);
+  for (const output of [stdout, described, deleted.stdout])
+    assert.match(output, new RegExp(`^Group: ${id}$`, "m"));
+  assert.match(
+    deleted.stderr,
+    new RegExp(`no final offsets.*this installation with group.id=${id}.*only for a move.*whole topic`),
+  );
   await refused(3, "subscription-not-found", "subscriptions", "describe", id);
   await text("kafka-clusters", "delete", "main");
   assert.deepEqual(await lines("kafka-clusters", "list"), []);

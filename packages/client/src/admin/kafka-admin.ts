@@ -30,8 +30,8 @@ export class SubscriptionAdmin implements Subscriptions {
     return this.#transport.json(["subscriptions", id]);
   }
 
-  async delete(id: string): Promise<void> {
-    await this.#transport.json(["subscriptions", id], { method: "DELETE" });
+  delete(id: string): Promise<Pick<SubscriptionInfo, "id" | "groupId" | "warnings">> {
+    return this.#transport.json(["subscriptions", id], { method: "DELETE" });
   }
 }
 

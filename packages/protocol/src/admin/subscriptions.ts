@@ -32,6 +32,8 @@ export type RecordFailure = {
 
 export type SubscriptionInfo = Required<SubscriptionRequest> & {
   readonly id: string;
+  /** The consumer group: the `group.id` of the options or of the cluster, or else the subscription's ID. */
+  readonly groupId: string;
   /** `throttled` means that back-pressure has stopped the subscription. `failing` means that an error has stopped it. */
   readonly status: "starting" | "consuming" | "throttled" | "failing";
   /** The number of offsets that have not been read. Absent until the broker has responded. */
@@ -65,6 +67,6 @@ export interface Subscriptions {
   create(request: SubscriptionRequest): Promise<SubscriptionDetail>;
   list(): Promise<readonly SubscriptionInfo[]>;
   get(id: string): Promise<SubscriptionDetail>;
-  /** Deletes a subscription and its stored offsets. The invocations that it has started keep running. */
-  delete(id: string): Promise<void>;
+  /** Deletes a subscription. Its invocations keep running. `warnings` reports final offsets that were not committed. */
+  delete(id: string): Promise<Pick<SubscriptionInfo, "id" | "groupId" | "warnings">>;
 }

@@ -70,8 +70,10 @@ export async function createSubscription(exchange: AdminExchange): Promise<Admin
 
 export async function deleteSubscription(exchange: AdminExchange): Promise<AdminAnswer> {
   const id = param(exchange, "id");
-  await audited(exchange, (kafka, audit) => kafka.deleteSubscription(id, audit));
-  return { status: 202, body: { id } };
+  return {
+    status: 202,
+    body: await audited(exchange, (kafka, audit) => kafka.deleteSubscription(id, audit)),
+  };
 }
 
 export function listKafkaClusters(exchange: AdminExchange): Promise<AdminAnswer> {

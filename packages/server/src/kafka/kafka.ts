@@ -166,6 +166,7 @@ export class Kafka {
         throw conflict(`subscription ${same.id} has the same source and sink, but different options`);
       }
       // The subscriptions would overwrite each other's commits, so one could start after records that only the other has read.
+      // A default group is new, so it cannot conflict.
       const conflicting = siblings.find(({ reader }) => reader.groupId === groupId);
       if (conflicting !== undefined)
         throw conflict(
@@ -184,14 +185,17 @@ export class Kafka {
     });
   }
 
-  deleteSubscription(id: string, audit: Audit): Promise<void> {
+  deleteSubscription(
+    id: string,
+    audit: Audit,
+  ): Promise<Pick<SubscriptionInfo, "id" | "groupId" | "warnings">> {
     return this.#change(async () => {
       const { subscription, reader } = this.#find(id);
       await reader.close();
       // Proposals are applied in order, so the offsets are final and durable after this one.
       await this.#store([]);
       const { groupId } = reader;
-      const start = await this.#finish(id, reader);
+      const { start, warnings } = await this.#finish(id, reader);
       const handover =
         start === undefined
           ? []
@@ -200,6 +204,8 @@ export class Kafka {
       const entry = audit({ action: "delete subscription", target: id, detail });
       await this.#store([...removalOf(this.#engine.tables, id), ...handover, ...entry]);
       this.#running.delete(id);
+      for (const warning of warnings) this.#settings.onWarning(warning);
+      return { id, groupId, warnings };
     });
   }
 
@@ -230,30 +236,31 @@ export class Kafka {
     await Promise.all([...this.#running.values()].map(close));
   }
 
-  /** Tries to commit the final offsets of a closed reader, and returns the start for its successor. */
-  async #finish(id: string, reader: Reader): Promise<Start | undefined> {
-    const start = progressOf(id).start.tryGet(this.#engine.tables, START);
+  /** Tries to commit the final offsets of a closed reader. Returns the start for its successor, and the warnings. */
+  async #finish(id: string, reader: Reader): Promise<{ start: Start | undefined; warnings: string[] }> {
+    let start = progressOf(id).start.tryGet(this.#engine.tables, START);
     const uncommitted = start?.final?.isCommitted === false ? start.final : undefined;
     const stored = storedOffsets(this.#engine.tables, id) ?? uncommitted;
-    if (stored === undefined) {
-      // The group still has the offsets that an earlier subscription committed.
-      if (start?.final !== undefined) return start;
-      this.#settings.onWarning(
-        `Subscription ${id} is being deleted, but has no final offsets to commit, because it never reached its topic. ` +
-          "To continue in another installation without skipping records, subscribe there with auto.offset.reset=earliest",
+    const warnings: string[] = [];
+    const exact = `Only a subscription in this installation with group.id=${reader.groupId} continues exactly`;
+    if (stored !== undefined) {
+      try {
+        await reader.commitFinal(stored);
+      } catch (error) {
+        warnings.push(
+          `Subscription ${id} could not commit its final offsets (${stored.offsets.join(", ")}): ${describeError(error)}. ${exact}. ` +
+            "Before a move to another installation, make the broker reachable, create the subscription again here with that group, and delete it again",
+        );
+      }
+      start = { final: { ...stored, isCommitted: warnings.length === 0 } };
+    } else if (start?.final === undefined) {
+      // An inherited final position would need no warning here, because the previous subscription has committed it.
+      warnings.push(
+        `Subscription ${id} has no final offsets to commit, because it never reached its topic. ${exact}. ` +
+          "This matters only for a move to another installation: subscribe there with that group and auto.offset.reset=earliest, which reads the whole topic if the group has no offsets",
       );
-      return start;
     }
-    try {
-      await reader.commitFinal(stored);
-      return { final: { ...stored, isCommitted: true } };
-    } catch (error) {
-      this.#settings.onWarning(
-        `Subscription ${id} is being deleted, but could not commit its final offsets (${stored.offsets.join(", ")}): ${describeError(error)}. ` +
-          "The next subscription with the same group.id continues at these offsets, and ignores the offsets of the group",
-      );
-      return { final: { ...stored, isCommitted: false } };
-    }
+    return { start, warnings };
   }
 
   #find(id: string): reports.Running {

@@ -77,6 +77,7 @@ export function subscriptionInfo(tables: Tables, running: Running): Subscription
     source: sourceOf(subscription),
     sink: sinkOf(subscription),
     options: shownProperties(subscription.options),
+    groupId: reader.groupId,
     status: stall?.status ?? (ends === undefined ? "starting" : "consuming"),
     ...(lag === undefined ? {} : { lag }),
     ...(lastError === undefined ? {} : { lastError }),

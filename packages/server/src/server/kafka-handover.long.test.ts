@@ -64,8 +64,11 @@ describe("the start of a Kafka subscription", { skip: lacksKafka() }, () => {
     const properties = { "bootstrap.servers": broker.address, "group.id": topic };
     await all.send("POST", "/kafka-clusters", { name: "own", properties });
     const create = () => all.subscribe(`own/${topic}`, "cart/add", {});
-    const remove = async ({ id }) =>
-      assert.equal((await all.send("DELETE", `/subscriptions/${id}`)).status, 202);
+    const remove = async ({ id }) => {
+      const { status, json } = await all.send("DELETE", `/subscriptions/${id}`);
+      assert.equal(status, 202);
+      return json;
+    };
     const setReachable = async (isReachable: boolean) => {
       const address = isReachable ? broker.address : `127.0.0.1:${await freePort()}`;
       await all.send("PATCH", "/kafka-clusters/own", {
@@ -163,8 +166,24 @@ describe("the start of a Kafka subscription", { skip: lacksKafka() }, () => {
     const first = await begin();
     await setReachable(false);
     await remove(first);
-    await remove(await create());
-    assert.equal(output().match(/could not commit its final offsets \(2\)/g).length, 2);
+    const { warnings } = await remove(await create());
+    assert.match(warnings[0], /could not commit its final offsets \(2\)/);
+    // Each deletion warns in the log and in its response.
+    assert.equal(output().match(/could not commit its final offsets \(2\)/g).length, 4);
+  });
+
+  it("tells how to repair a failed final commit before a move", async (t) => {
+    const { topic, create, remove, setReachable, begin } = await prepare(t);
+    const first = await begin();
+    assert.equal((await first()).groupId, topic);
+    await setReachable(false);
+    const { warnings } = await remove(first);
+    assert.match(warnings[0], new RegExp(`this installation with group.id=${topic} .*delete it again`));
+    await reset(topic, topic, 1n);
+    await setReachable(true);
+    const second = await create();
+    assert.deepEqual(await remove(second), { id: second.id, groupId: topic, warnings: [] });
+    assert.equal(await committed(topic), 2);
   });
 
   it("does not commit the final offsets of a topic to its recreated successor", async (t) => {
@@ -248,8 +267,10 @@ describe("the start of a Kafka subscription", { skip: lacksKafka() }, () => {
       await (ending === "a shutdown" ? old.server.close() : old.remove(first));
       assert.equal(await committed(first.id), 2);
       await old.produce(3);
-      await next.subscribe(`own/${old.topic}`, "cart/add", { "group.id": first.id });
+      const successor = await next.subscribe(`own/${old.topic}`, "cart/add", { "group.id": first.id });
       await next.expectInputs(...(next === old ? [1, 2, 3] : [3]));
+      // Without a handover, the successor starts at the group's offsets and records a failure.
+      assert.equal((await successor()).failures.length, next === old ? 0 : 1);
     });
 
   it("does not mistake a misconfigured connection for an unknown topic", async (t) => {

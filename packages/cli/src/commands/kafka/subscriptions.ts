@@ -43,6 +43,7 @@ export const create: Command = defineCommand({
     });
     out.result(created, () => {
       out.print(`${created.id} sends ${created.source} to ${created.sink}`);
+      out.print(`Group: ${created.groupId}`);
       const stall = created.status === "failing" ? [`Not reading yet: ${created.lastError?.message}`] : [];
       out.warnings([...created.warnings, ...stall]);
     });
@@ -65,7 +66,9 @@ export const list: Command = defineCommand({
 export const describe: Command = defineCommand({
   args: [ID],
   options: connectionOptions,
-  examples: [{ line: "holdfast subscriptions describe sub_1…", help: "list the records that failed" }],
+  examples: [
+    { line: "holdfast subscriptions describe sub_1…", help: "show the group and the failed records" },
+  ],
   async run({ args: [id = ""], options, out, environment }) {
     const detail = await connectTo(options, environment).admin.subscriptions.get(id);
     out.result(detail, () => show(detail, out));
@@ -75,6 +78,7 @@ export const describe: Command = defineCommand({
 function show(detail: SubscriptionDetail, out: Output): void {
   const { id, source, sink, status, options, lastError } = detail;
   out.print(`${id} sends ${source} to ${sink} (${status})`);
+  out.print(`Group: ${detail.groupId}`);
   for (const [name, value] of Object.entries(options)) out.print(`Option: ${name}=${value}`);
   if (lastError !== undefined)
     out.print(`Last error (${relativeTime(lastError.at, out.now)}): ${lastError.message}`);
@@ -104,12 +108,16 @@ function show(detail: SubscriptionDetail, out: Output): void {
 
 export const deleteSubscription: Command = defineCommand({
   description:
-    "A new subscription with the same group.id continues at the same position. Invocations that have started keep running.",
+    "Prints the subscription's consumer group. To continue at the same position, pass exactly that group as group.id to the new subscription. Invocations that have started keep running.",
   args: [ID],
   options: changeOptions,
   examples: [{ line: "holdfast subscriptions delete sub_1…", help: "stop reading the topic" }],
   async run({ args: [id = ""], options, out, environment }) {
-    await connectTo(options, environment).admin.subscriptions.delete(id);
-    out.result({ id, removed: true }, () => out.print(`${id} deleted`));
+    const deleted = await connectTo(options, environment).admin.subscriptions.delete(id);
+    out.result({ ...deleted, removed: true }, () => {
+      out.print(`${id} deleted`);
+      out.print(`Group: ${deleted.groupId}`);
+      out.warnings(deleted.warnings);
+    });
   },
 });
