@@ -5,14 +5,34 @@
 
 import type { DocumentChange, Tables } from "@holdfast/engine";
 
-import { HANDOVERS, progressOf, START, type Start, type StoredSubscription } from "./stored.ts";
+import { HANDOVERS, progressOf, sinkOf, START, type Start, type StoredSubscription } from "./stored.ts";
 
-/** When more subscriptions have been deleted without a successor, the oldest handover is removed. */
+/** Beyond this number, the oldest handover is removed. Committed ones are removed first, because the group has their offsets. */
 export const HANDOVERS_MAX = 200;
 
 /** The group is encoded, because it can contain any character. */
 function nameOf({ cluster, topic }: StoredSubscription, groupId: string): string {
   return `${cluster}/${topic}/${Buffer.from(groupId).toString("base64url")}`;
+}
+
+const isCommitted = ({ final }: Start): boolean => final?.isCommitted === true;
+
+function newestFirst(tables: Tables) {
+  return HANDOVERS.names(tables)
+    .flatMap((name) => {
+      const handover = HANDOVERS.tryGet(tables, name);
+      return handover === undefined ? [] : [{ name, ...handover }];
+    })
+    .toSorted((a, b) => b.deletedAt - a.deletedAt);
+}
+
+/** Returns the group of the most recently deleted subscription with the same source and sink. */
+export function previousGroup(tables: Tables, subscription: StoredSubscription): string | undefined {
+  const prefix = nameOf(subscription, "");
+  const previous = newestFirst(tables).find(
+    ({ name, sink }) => name.startsWith(prefix) && sink === sinkOf(subscription),
+  );
+  return previous && Buffer.from(previous.name.slice(prefix.length), "base64url").toString();
 }
 
 /** Returns the changes that store the start of a new subscription, and that remove the handover that it continues. */
@@ -38,15 +58,12 @@ export function handOver(
 ): DocumentChange[] {
   const { groupId, start, deletedAt } = handover;
   const own = nameOf(subscription, groupId);
-  const evicted = HANDOVERS.names(tables)
-    .flatMap((name) => {
-      const at = name === own ? undefined : HANDOVERS.tryGet(tables, name)?.deletedAt;
-      return at === undefined ? [] : [{ name, at }];
-    })
-    .toSorted((a, b) => b.at - a.at)
+  const evicted = newestFirst(tables)
+    .filter(({ name }) => name !== own)
+    .toSorted((a, b) => Number(isCommitted(a.start)) - Number(isCommitted(b.start)))
     .slice(HANDOVERS_MAX - 1);
   return [
-    HANDOVERS.change(own, { start, deletedAt }),
+    HANDOVERS.change(own, { start, deletedAt, sink: sinkOf(subscription) }),
     ...evicted.map(({ name }) => HANDOVERS.change(name, undefined)),
   ];
 }

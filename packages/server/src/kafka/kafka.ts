@@ -17,7 +17,7 @@ import type { EngineAccess } from "../engine/engine-access.ts";
 import { outcomeError } from "../engine/engine.ts";
 import type { Sample } from "../metrics/sample.ts";
 import type { ConfiguredClusters } from "./configured-clusters.ts";
-import { handOver, takeOver } from "./handover.ts";
+import { handOver, previousGroup, takeOver } from "./handover.ts";
 import { checkCluster, checkOptions, consumptionOf, HIDDEN, invalidKafka } from "./properties.ts";
 import { Reader } from "./reader.ts";
 import { findSink, type RecordLimits } from "./record-call.ts";
@@ -177,11 +177,18 @@ export class Kafka {
       // Restate's tools expect the format of a deployment ID with another prefix.
       const id = this.#engine.deploymentId().replace(/^dp_/, "sub_");
       const entry = audit({ action: "create subscription", target: id, detail: `${source} to ${sink}` });
+      const previous = previousGroup(this.#engine.tables, subscription);
       const start = takeOver(this.#engine.tables, id, subscription, startsAtEnd);
       await this.#store([SUBSCRIPTIONS.change(id, subscription), ...start, ...entry]);
       this.#startReaders();
       await this.#running.get(id)?.reader.whenPositioned();
-      return this.subscription(id);
+      const created = this.subscription(id);
+      if (previous === undefined || previous === groupId) return created;
+      const warning =
+        `Subscription ${id} can skip or repeat records, because the deleted subscription with the same source and sink used a different group. ` +
+        `To continue where that one stopped, delete ${id} and create it again with group.id=${previous}`;
+      this.#settings.onWarning(warning);
+      return { ...created, warnings: [...created.warnings, warning] };
     });
   }
 

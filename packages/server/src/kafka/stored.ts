@@ -73,7 +73,7 @@ export type Start = {
   readonly origin?: TopicOffsets | undefined;
 };
 
-type Handover = { readonly start: Start; readonly deletedAt: number };
+type Handover = { readonly start: Start; readonly deletedAt: number; readonly sink?: string | undefined };
 
 /** `next` is the next offset to read, as a decimal string. It is valid only for the topic with this ID. */
 type Position = { readonly topicId: string; readonly next: string };
@@ -121,7 +121,7 @@ export const SUBSCRIPTIONS: DocumentSet<StoredSubscription> = new DocumentSet(
 export const HANDOVERS: DocumentSet<Handover> = new DocumentSet(
   "kafka/handover/",
   "position of a deleted subscription",
-  object<Handover>({ start: START_SHAPE, deletedAt: number }),
+  object<Handover>({ start: START_SHAPE, deletedAt: number, sink: optional(string) }),
 );
 
 /** The name of the only document in `Progress.start`. */

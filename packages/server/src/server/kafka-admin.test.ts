@@ -148,3 +148,25 @@ it("a cluster's default group cannot change while a subscription uses it", async
     (await send("PATCH", "/kafka-clusters/main", { properties: { ...properties, ...more } })).status;
   assert.deepEqual([await update({ "group.id": "shop" }), await update({ "client.id": "shop" })], [409, 200]);
 });
+
+it("a subscription warns if its deleted predecessor used a different group", async (t) => {
+  const { send, output } = await serveKafka(t, clusterAt({ address: await unusedAddress() }));
+  const warningsOf = async (topic: string, sink: string, group: string) => {
+    const request = {
+      source: `kafka://main/${topic}`,
+      sink: `service://${sink}`,
+      options: { "group.id": group },
+    };
+    const { json } = await send("POST", "/subscriptions", request);
+    await send("DELETE", `/subscriptions/${json.id}`);
+    return json.warnings;
+  };
+  assert.deepEqual(await warningsOf("orders", "cart/add", "old"), []);
+  assert.deepEqual(await warningsOf("orders", "cart/add", "old"), []);
+  assert.deepEqual(await warningsOf("orders", "mail/send", "mail"), []);
+  assert.deepEqual(await warningsOf("order", "cart/add", "other"), []);
+  const [warning] = await warningsOf("orders", "cart/add", "new");
+  assert.match(warning, /can skip or repeat records.*create it again with group\.id=old$/);
+  assert.equal(output().split(warning).length - 1, 2, "The log and the response contain the warning");
+  assert.deepEqual(await warningsOf("orders", "cart/add", "new"), []);
+});

@@ -349,11 +349,16 @@ describe("the start of a Kafka subscription", { skip: lacksKafka() }, () => {
     await until(async () => (await committed(topic)) === 2);
   });
 
-  it("keeps only the newest positions", async (t) => {
-    const { server, subscribe, remove, setReachable } = await prepare(t);
+  it("removes committed positions first, and then the oldest", async (t) => {
+    const { server, subscribe, remove, setReachable, begin } = await prepare(t);
+    const leave = async (n: number) => remove(await subscribe(`own/t${n}`, "cart/add", {}));
+    const topics = () => new Set(HANDOVERS.names(server.engine.tables).map((name) => name.split("/")[1]));
+    await leave(0);
+    await remove(await begin());
     await setReachable(false);
-    for (const n of range(HANDOVERS_MAX + 1)) await remove(await subscribe(`own/t${n}`, "cart/add", {}));
-    const topics = HANDOVERS.names(server.engine.tables).map((name) => name.split("/")[1]);
-    assert.deepEqual(new Set(topics), new Set(range(HANDOVERS_MAX, 1).map((n) => `t${n}`)));
+    for (const n of range(HANDOVERS_MAX - 1, 1)) await leave(n);
+    assert.deepEqual(topics(), new Set(range(HANDOVERS_MAX).map((n) => `t${n}`)));
+    await leave(HANDOVERS_MAX);
+    assert.deepEqual(topics(), new Set(range(HANDOVERS_MAX, 1).map((n) => `t${n}`)));
   });
 });
