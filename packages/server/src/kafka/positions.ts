@@ -90,7 +90,7 @@ async function groupOffsets({ client, layout, subscription, delivery, signal }: 
     if (mark === undefined || mark.subscriptionId === subscription.id || commit.offset === 0n) continue;
     const reason =
       `The subscription ${mark.subscriptionId} committed this offset to the group, but this server has no position for it. ` +
-      "Earlier records are skipped, and later ones are repeated if that subscription has delivered them. If you have restored a backup and need the earlier records, delete this subscription, reset the group's offsets, and create the subscription again";
+      "Earlier records are skipped, and later ones are repeated if that subscription has delivered them. After a move from another installation, this is expected and no action is needed. If you have restored a backup and need the earlier records, delete this subscription, reset the group's offsets, and create the subscription again";
     await delivery.noteFailure(partition, commit.offset, reason, signal);
   }
   return offsets;

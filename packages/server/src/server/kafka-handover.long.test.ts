@@ -241,12 +241,13 @@ describe("the start of a Kafka subscription", { skip: lacksKafka() }, () => {
     await old.remove(await old.begin());
     assert.doesNotMatch(old.output(), /final offsets/);
     await old.produce(3);
-    await next.subscribe(`own/${old.topic}`, "cart/add", {
+    const detail = await next.subscribe(`own/${old.topic}`, "cart/add", {
       "group.id": old.topic,
       "auto.offset.reset": "earliest",
     });
     await old.produce(4);
     await next.expectInputs(3, 4);
+    assert.match((await detail()).failures[0].message, /After a move.*no action is needed/);
   });
 
   for (const ending of ["a deletion", "a move", "a shutdown"])
