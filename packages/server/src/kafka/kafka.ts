@@ -186,7 +186,7 @@ export class Kafka {
       if (previous === undefined || previous === groupId) return created;
       const warning =
         `Subscription ${id} can skip or repeat records, because the deleted subscription with the same source and sink used a different group. ` +
-        `To continue where that one stopped, delete ${id} and create it again with group.id=${previous}`;
+        `If you changed the group on purpose, no action is needed. Otherwise, delete ${id} and create it again with group.id=${previous}, which also repeats the records that ${id} has delivered`;
       this.#settings.onWarning(warning);
       return { ...created, warnings: [...created.warnings, warning] };
     });
@@ -256,7 +256,7 @@ export class Kafka {
       } catch (error) {
         warnings.push(
           `Subscription ${id} could not commit its final offsets (${stored.offsets.join(", ")}): ${describeError(error)}. ${exact}. ` +
-            "Before a move to another installation, make the broker reachable, create the subscription again here with that group, and delete it again",
+            "Before a move to another installation, make the broker reachable, stop any other consumer in the group, create the subscription again here with that group, and delete it again",
         );
       }
       start = { final: { ...stored, isCommitted: warnings.length === 0 } };

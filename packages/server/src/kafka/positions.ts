@@ -106,16 +106,18 @@ async function inheritedPlaces(
   { client, layout, subscription, delivery, signal }: Session,
   { topicId, offsets, isCommitted }: NonNullable<Start["final"]>,
 ): Promise<Place[]> {
-  // After a failed final commit, a reset cannot be distinguished from outdated offsets.
-  const committed = isCommitted && topicId === layout.id ? await client.committed(layout) : [];
+  const committed = topicId === layout.id ? await client.committed(layout) : [];
   const groupStarts = committed.map((commit) => startOffset(commit, subscription.id));
   const places: Place[] = [];
   for (const [partition, text] of offsets.slice(0, layout.leaders.length).entries()) {
     const [stored, ofGroup = -1n] = [BigInt(text), groupStarts[partition]];
-    const isReset = ofGroup >= 0n && ofGroup < stored;
+    // After a failed final commit, a reset cannot be distinguished from outdated offsets.
+    const isReset = isCommitted && ofGroup >= 0n && ofGroup < stored;
     places.push({ topicId, partition, offset: isReset ? ofGroup : stored });
     if (!isReset && ofGroup <= stored) continue;
-    const effect = isReset ? "are read again" : "are not skipped. To skip them, use a new group.id";
+    const effect = isReset
+      ? "are read again"
+      : "are not skipped, even if another installation has delivered them. To skip them, use a new group.id";
     const reason = `The previous subscription stopped at this offset, but the group's offset has changed to ${ofGroup}. The records in between ${effect}`;
     await delivery.noteFailure(partition, stored, reason, signal);
   }

@@ -166,7 +166,7 @@ it("a subscription warns if its deleted predecessor used a different group", asy
   assert.deepEqual(await warningsOf("orders", "mail/send", "mail"), []);
   assert.deepEqual(await warningsOf("order", "cart/add", "other"), []);
   const [warning] = await warningsOf("orders", "cart/add", "new");
-  assert.match(warning, /can skip or repeat records.*create it again with group\.id=old$/);
+  assert.match(warning, /can skip or repeat records.*create it again with group\.id=old,/);
   assert.equal(output().split(warning).length - 1, 2, "The log and the response contain the warning");
   assert.deepEqual(await warningsOf("orders", "cart/add", "new"), []);
 });

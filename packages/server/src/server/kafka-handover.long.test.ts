@@ -127,6 +127,19 @@ describe("the start of a Kafka subscription", { skip: lacksKafka() }, () => {
     await expectInputs(1, 2, 3);
   });
 
+  it("records a failure if the final commit failed and the group has advanced since then", async (t) => {
+    const { topic, create, remove, setReachable, produce, begin, expectInputs } = await prepare(t);
+    const first = await begin();
+    await setReachable(false);
+    await remove(first);
+    await produce(3);
+    await reset(topic, topic, 3n);
+    await setReachable(true);
+    const { detail } = await create();
+    assert.match((await detail()).failures[0].message, /changed to 3.*another installation/);
+    await expectInputs(1, 2, 3);
+  });
+
   it("continues exactly if the cluster that set the group was deleted first", async (t) => {
     const { topic, properties, send, create, remove, produce, begin, expectInputs } = await prepare(t);
     const first = await begin();
