@@ -19,7 +19,7 @@ import type { Sample } from "../metrics/sample.ts";
 import type { ConfiguredClusters } from "./configured-clusters.ts";
 import { handOver, previousGroup, takeOver } from "./handover.ts";
 import { checkCluster, checkOptions, consumptionOf, HIDDEN, invalidKafka } from "./properties.ts";
-import { Reader } from "./reader.ts";
+import { GroupAheadError, Reader } from "./reader.ts";
 import { findSink, type RecordLimits } from "./record-call.ts";
 import * as reports from "./reports.ts";
 import {
@@ -186,7 +186,7 @@ export class Kafka {
       if (previous === undefined || previous === groupId) return created;
       const warning =
         `Subscription ${id} can skip or repeat records, because the deleted subscription with the same source and sink used a different group. ` +
-        `If you changed the group on purpose, no action is needed. Otherwise, delete ${id} and create it again with group.id=${previous}, which also repeats the records that ${id} has delivered`;
+        `If you changed the group on purpose, no action is needed. Otherwise, delete ${id} and create it again with group.id=${previous}, which repeats all records that were delivered since that deletion`;
       this.#settings.onWarning(warning);
       return { ...created, warnings: [...created.warnings, warning] };
     });
@@ -254,9 +254,12 @@ export class Kafka {
       try {
         await reader.commitFinal(stored);
       } catch (error) {
+        const advice =
+          error instanceof GroupAheadError
+            ? `The group ${reader.groupId} is unchanged. To continue at its offsets in this installation, copy them to a new group`
+            : `${exact}. Before a move to another installation, make the broker reachable, stop any other consumer in the group, create the subscription again here with that group, and delete it again`;
         warnings.push(
-          `Subscription ${id} could not commit its final offsets (${stored.offsets.join(", ")}): ${describeError(error)}. ${exact}. ` +
-            "Before a move to another installation, make the broker reachable, stop any other consumer in the group, create the subscription again here with that group, and delete it again",
+          `Subscription ${id} could not commit its final offsets (${stored.offsets.join(", ")}): ${describeError(error)}. ${advice}`,
         );
       }
       start = { final: { ...stored, isCommitted: warnings.length === 0 } };

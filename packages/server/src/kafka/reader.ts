@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from "node:util";
 
 import { HoldfastError, type KafkaProperties } from "@holdfast/protocol";
 
-import { marked } from "./commit-marks.ts";
+import { marked, markOf } from "./commit-marks.ts";
 import { Delivery, type DeliveryParts, type Stall } from "./delivery.ts";
 import { loadPositions, skipGaps, type Session } from "./positions.ts";
 import { consumptionOf, type Consumption } from "./properties.ts";
@@ -26,6 +26,13 @@ const RECOMMIT_REVIEWS = 10;
 const SLICE_RECORDS = 200;
 /** How long an admin request waits for the broker, and how long `close` waits for the session. */
 const [RESPONSE_MS, CLOSE_MS] = [5_000, 1_000];
+
+/** A final commit would rewind the group, so that the other subscription's successor would repeat records. */
+export class GroupAheadError extends Error {
+  constructor(other: string) {
+    super(`Subscription ${other}, which may be in another installation, has committed later offsets`);
+  }
+}
 
 export class Reader {
   /** The cluster's properties, overridden by the subscription's options. Undefined if the cluster does not exist. */
@@ -98,12 +105,19 @@ export class Reader {
    * if the commit fails or takes too long. The offsets must be durable.
    */
   async commitFinal({ topicId, offsets }: TopicOffsets): Promise<void> {
+    const { id } = this.#parts.subscription;
     const client = await this.#connect();
     const commit = async (): Promise<void> => {
       const layout = await client.layout();
       // Kafka stores offsets by topic name, so they would skip records of the new topic.
       if (layout.id !== topicId) throw new Error("The topic was recreated");
-      await this.#commit(client, layout, offsets.map(BigInt));
+      const own = offsets.map(BigInt);
+      for (const [partition, known] of (await client.committed(layout)).entries()) {
+        const { subscriptionId = id } = markOf(known) ?? {};
+        if (subscriptionId !== id && known.offset > (own[partition] ?? 0n))
+          throw new GroupAheadError(subscriptionId);
+      }
+      await this.#commit(client, layout, own);
     };
     try {
       if (!(await within(RESPONSE_MS, commit()))) throw new Error("The broker did not respond in time");

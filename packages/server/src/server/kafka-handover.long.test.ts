@@ -7,8 +7,8 @@ import { freePort, makeCertificate, TemporaryDirectory, until } from "@holdfast/
 import { KafkaBroker, lacksKafka } from "@holdfast/testkit/kafka";
 
 import { HANDOVERS_MAX } from "../kafka/handover.ts";
-import { Reader } from "../kafka/reader.ts";
-import { HANDOVERS } from "../kafka/stored.ts";
+import { GroupAheadError, Reader } from "../kafka/reader.ts";
+import { HANDOVERS, storedOffsets } from "../kafka/stored.ts";
 import { serveKafka } from "./testing/kafka-server.ts";
 
 const range = (count: number, from = 0) => Array.from({ length: count }, (_, index) => from + index);
@@ -138,6 +138,23 @@ describe("the start of a Kafka subscription", { skip: lacksKafka() }, () => {
     const { detail } = await create();
     assert.match((await detail()).failures[0].message, /changed to 3.*another installation/);
     await expectInputs(1, 2, 3);
+  });
+
+  it("does not rewind the commit of another installation", async (t) => {
+    const [first, second] = [await prepare(t), await prepare(t)];
+    const { id } = await first.begin();
+    const rehearsal = await second.subscribe(`own/${first.topic}`, "cart/add", { "group.id": first.topic });
+    const subscription = { id: rehearsal.id, cluster: "own", topic: first.topic, options: {} };
+    const stored = storedOffsets(second.server.engine.tables, rehearsal.id);
+    await second.remove(rehearsal);
+    await first.produce(3);
+    await first.inputs(3);
+    await first.remove({ id });
+    const reader = new Reader({ engine: second.server.engine, subscription }, undefined, undefined);
+    await reader.close();
+    Object.assign(reader, { properties: first.properties, groupId: first.topic });
+    await assert.rejects(reader.commitFinal(stored), GroupAheadError);
+    assert.equal(await committed(first.topic), 3);
   });
 
   it("continues exactly if the cluster that set the group was deleted first", async (t) => {
