@@ -454,6 +454,12 @@ export const commandGroups: readonly CommandGroup[] = [
         load: async () => (await import("./commands/query-process.ts")).queryProcess,
       },
       {
+        name: "partition-process",
+        summary: "run one partition of a server",
+        isHidden: true,
+        load: async () => (await import("./commands/partition-process.ts")).partitionProcess,
+      },
+      {
         name: "serve",
         summary: "run the server",
         load: async () => (await import("./commands/serve.ts")).serve,

@@ -4,14 +4,13 @@
  * on every machine, so replaying the log after a crash restores the previous state.
  */
 import type { Effect, Outcome } from "./effect.ts";
-import type { LogRecord, RecordBody } from "./record.ts";
+import { isConfigurationRecord, type LogRecord, type RecordBody } from "./record.ts";
 import { applyAction } from "./records/actions.ts";
 import { loseAttempt } from "./records/attempt-lost.ts";
 import { applyAttemptMessages } from "./records/attempt-messages/attempt-messages.ts";
-import { changeLimitRules } from "./records/change-limit-rules.ts";
 import { changeSchedule } from "./records/change-schedule.ts";
 import { completePromiseFromOutside } from "./records/complete-promise.ts";
-import { configureService } from "./records/configure-service.ts";
+import { changeConfiguration } from "./records/configuration.ts";
 import { emitEvent } from "./records/emit-event.ts";
 import { startEngine } from "./records/engine-started.ts";
 import { expireInvocations } from "./records/expire.ts";
@@ -19,14 +18,11 @@ import { invoke } from "./records/invoke.ts";
 import { keepDocuments } from "./records/keep-documents.ts";
 import { moveInvocation } from "./records/move.ts";
 import { patchState } from "./records/patch-state.ts";
-import { registerDeployment } from "./records/register-deployment.ts";
-import { removeDeployment } from "./records/remove-deployment.ts";
+import { receive } from "./records/receive.ts";
 import { applyRestartSlice } from "./records/restart-slice.ts";
 import { fireSchedules } from "./records/schedules-due.ts";
-import { setTagPaths } from "./records/set-tag-paths.ts";
 import { sendSignal } from "./records/signal.ts";
 import { fireTimers } from "./records/timers-fired.ts";
-import { updateDeployment } from "./records/update-deployment.ts";
 import { watchBacklog } from "./rules/backlog-drain.ts";
 import { followDeclaredSchedules } from "./rules/declared-schedules.ts";
 import type { Fold, FoldWatcher } from "./rules/fold.ts";
@@ -95,20 +91,13 @@ function applyBody(fold: Fold, body: RecordBody): Outcome {
       return completePromiseFromOutside(fold, body);
     case "expire":
       return expireInvocations(fold, body);
-    case "register-deployment":
-      return registerDeployment(fold, body);
-    case "remove-deployment":
-      return removeDeployment(fold, body);
+    case "receive":
+      return receive(fold, body);
+    case "set-placement":
+      fold.tables.partitions.setPlacement(body.placement);
+      return OK;
     case "patch-state":
       return patchState(fold, body);
-    case "change-limit-rules":
-      return changeLimitRules(fold, body);
-    case "configure-service":
-      return configureService(fold, body);
-    case "set-tag-paths":
-      return setTagPaths(fold, body);
-    case "update-deployment":
-      return updateDeployment(fold, body);
     case "move":
       return moveInvocation(fold, body);
     case "change-schedule":
@@ -123,6 +112,6 @@ function applyBody(fold: Fold, body: RecordBody): Outcome {
     case "keep-documents":
       return OK;
     default:
-      return applyAction(fold, body);
+      return isConfigurationRecord(body) ? changeConfiguration(fold, body) : applyAction(fold, body);
   }
 }

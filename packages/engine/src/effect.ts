@@ -13,6 +13,7 @@
  * | clear-timer         | timer service | yes                          | the row is gone; firing it does nothing
  * | completed           | ingress       | yes: one response per caller | callers attach to the stored result
  * | stream-written      | stream feeds  | yes: readers have offsets    | readers reconnect with their offsets
+ * | send-messages       | links         | yes: messages are numbered   | the outboxes are sent again
  * | deployments-changed | invoker       | yes                          | read from the table at startup
  */
 import type { Result, StartMessage } from "@holdfast/protocol";
@@ -68,7 +69,15 @@ export type StreamWrittenEffect = {
   readonly next: number;
 };
 
+/** The messages for another partition that have a number below `tail` are durable. */
+export type SendMessagesEffect = {
+  readonly kind: "send-messages";
+  readonly to: number;
+  readonly tail: number;
+};
+
 export type Effect =
+  | SendMessagesEffect
   | StartAttemptEffect
   | DeliverEffect
   | AckRunEffect

@@ -73,7 +73,14 @@ export { deploymentAt, refuseDeployment } from "./rules/deployments.ts";
 export { hasSameServices, releaseHistory, releaseOn, reportsOtherRelease } from "./rules/releases.ts";
 export type { HandlerOutcomes, OutcomeCounts, ReleaseHistoryRow, StoredRelease } from "./release-rows.ts";
 export { previewRecord } from "./records/actions.ts";
-export { ACTION_KINDS, ACTION_RECORDS, actionFieldsOf, actionRecord, isActionRecord } from "./record.ts";
+export {
+  ACTION_KINDS,
+  ACTION_RECORDS,
+  actionFieldsOf,
+  actionRecord,
+  isActionRecord,
+  isConfigurationRecord,
+} from "./record.ts";
 export { checkedJournal, isBeingStopped, refuseRestart } from "./records/restart.ts";
 export { keepsOnlyInput, keptJournal, withCallees, type Kept } from "./records/restart-journal.ts";
 export { finish, ROW_COST, type Work } from "./rules/work.ts";
@@ -156,3 +163,18 @@ export { pageEntries } from "./page-row.ts";
 export type { SequenceEntry, StreamRow } from "./sequence-rows.ts";
 export { splitTopicKey } from "./tables/event-tables.ts";
 export { firstOffset, splitStreamKey, streamKey } from "./tables/sequence-tables.ts";
+export { decodePartitionMessage, sentAtOf } from "./codec/partition-codec.ts";
+export type { SendMessagesEffect } from "./effect.ts";
+export type { PartitionMessage, ReceivedMessage, ReceiveRecord } from "./partition-rows.ts";
+export {
+  COORDINATOR,
+  evenLayout,
+  moveIntoPartition,
+  partitionOfId,
+  partitionOfPlace,
+  PARTITIONS_MAX,
+  placeOf,
+  type Layout,
+  type Placement,
+} from "./placement.ts";
+export { placeOfCall } from "./rules/call-placement.ts";

@@ -128,7 +128,8 @@ const SIXTH_EDITION = 6;
  * - each record has a budget of `sliceSize`, and larger operations continue in later records;
  * - an invocation whose journal was purged is not due again until its retention ends;
  * - a rule change reaches long queues in slices, and an invocation is checked against the current rules before it starts;
- * - handlers can use streams, lists and events.
+ * - handlers can use streams, lists and events;
+ * - an engine can be one of several partitions.
  */
 const SEVENTH_EDITION = 7;
 
@@ -261,3 +262,7 @@ export const LIST_READ_ITEMS_MAX = 100_000;
 export const PENDING_EVENTS_MAX = 10_000;
 /** A batch starts early instead of exceeding this size, in bytes. */
 export const BATCH_BYTES_MAX = 4 * 1024 * 1024;
+
+/** The size at which the outbox for another partition stops accepting new work. */
+export const OUTBOX_MESSAGES_MAX = 100_000;
+export const OUTBOX_BYTES_MAX = 256 * 1024 * 1024;

@@ -6,6 +6,7 @@ import type { EndpointManifest, InvocationAction, Message, Result } from "@holdf
 
 import type { NewEvent, Recipient } from "./event-rows.ts";
 import type { FoldSettings } from "./limits.ts";
+import type { ReceiveRecord, SetPlacementRecord } from "./partition-rows.ts";
 import type {
   CallExtras,
   RuleContent,
@@ -396,6 +397,28 @@ export type EmitEventRecord = {
   readonly recipients: readonly Recipient[];
 };
 
+/** The records that every partition applies. See `records/configuration.ts`. */
+export type ConfigurationRecord =
+  | RegisterDeploymentRecord
+  | RemoveDeploymentRecord
+  | UpdateDeploymentRecord
+  | ConfigureServiceRecord
+  | SetTagPathsRecord
+  | ChangeLimitRulesRecord;
+
+const CONFIGURATION_KINDS: Readonly<Record<ConfigurationRecord["kind"], true>> = {
+  "register-deployment": true,
+  "remove-deployment": true,
+  "update-deployment": true,
+  "configure-service": true,
+  "set-tag-paths": true,
+  "change-limit-rules": true,
+};
+
+export function isConfigurationRecord(body: RecordBody): body is ConfigurationRecord {
+  return Object.hasOwn(CONFIGURATION_KINDS, body.kind);
+}
+
 export type RecordBody = ActionRecord | OtherRecord;
 
 type OtherRecord =
@@ -407,13 +430,10 @@ type OtherRecord =
   | SignalRecord
   | CompletePromiseRecord
   | ExpireRecord
-  | RegisterDeploymentRecord
-  | RemoveDeploymentRecord
+  | ConfigurationRecord
   | PatchStateRecord
-  | ConfigureServiceRecord
-  | SetTagPathsRecord
-  | ChangeLimitRulesRecord
-  | UpdateDeploymentRecord
+  | ReceiveRecord
+  | SetPlacementRecord
   | MoveRecord
   | ChangeScheduleRecord
   | SchedulesDueRecord

@@ -55,11 +55,12 @@ export type JournalEntry = {
 
 /** A command that is waiting for its completion, keyed by completion id. Removed when the completion is appended. */
 export type OpenOperation = {
-  readonly kind: "run" | "sleep" | "call" | "promise" | "attach" | "event";
+  /** A `remote` operation is waiting for a reply from another partition. */
+  readonly kind: "run" | "sleep" | "call" | "promise" | "attach" | "event" | "remote";
   /** Name of the step or promise, id of the called or attached invocation, or key of the event's topic. */
   readonly detail: string;
   readonly since: number;
-  /** For a sleep, the key of its timer. For an event, the key of its waiter. */
+  /** For a sleep, the key of its timer. For an event, the key of its waiter. Until a reply arrives, the request's number. */
   readonly timer: string;
   /** Number of failed executions of a step, and the last failure. */
   readonly failures: number;
@@ -178,6 +179,8 @@ export type InvocationExtras = CallExtras & {
   readonly listBytes?: number;
   /** The position after which the invocation sees events, if `createdAt` does not determine it. See `startPosition`. */
   readonly eventsAfter?: number;
+  /** The other IDs under which remote callers can stop the invocation. See `addAlias`. */
+  readonly aliases?: readonly string[];
 };
 
 /**

@@ -256,6 +256,12 @@ export const errorCatalogue = {
     message: "The server is shutting down",
     hint: "No work was started. Retry shortly.",
   },
+  "partition-unavailable": {
+    status: 503,
+    source: "admin",
+    message: "Partition {partition} did not respond",
+    hint: "A change may still have taken effect. Run holdfast health to find the cause, and then retry.",
+  },
   "outcome-unknown": {
     status: 503,
     source: "ingress",

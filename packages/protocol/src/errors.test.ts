@@ -27,6 +27,7 @@ test("every entry follows the style rules", () => {
       "paused",
       "shutting-down",
       "outcome-unknown",
+      "partition-unavailable",
       "disk-full",
       "internal-error",
       "document-unreadable",

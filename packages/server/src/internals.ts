@@ -77,3 +77,4 @@ export type { CheckpointThresholds } from "./partition/checkpointer.ts";
 export { Completions } from "./partition/completions.ts";
 export { IdSecret } from "./partition/id-secret.ts";
 export { changeRules, requireRule } from "./engine/limit-rule-changes.ts";
+export { evenLayout, partitionOfId, partitionOfPlace } from "@holdfast/engine";

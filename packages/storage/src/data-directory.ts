@@ -12,10 +12,12 @@ import { LogPositionWriter, readLogPosition, requireLogOrCheckpoint } from "./lo
 import { EmbeddedLog } from "./log/embedded-log.ts";
 import { NodeDisk } from "./log/node-disk.ts";
 import { requireNotMoved } from "./moved-directory.ts";
+import { requireOnePartition } from "./partition-layout.ts";
 import { SqliteStore } from "./store/sqlite-store.ts";
 
 export { DirectoryLockedError } from "./directory-lock.ts";
 export { DirectoryObstructedError, requireNoObstacle } from "./directory-obstacles.ts";
+export { partitionDirectory, readLayout, writeLayout, type StoredLayout } from "./partition-layout.ts";
 
 const FILE_MODE = 0o600;
 /**
@@ -53,6 +55,7 @@ export async function openDataDirectory(
   await using opened = new AsyncDisposableStack();
   const lock = await lockDirectory(dir);
   opened.defer(() => lock.release());
+  requireOnePartition(dir);
   requireNotMoved(dir);
   const onWarning = options.onWarning ?? console.warn;
   const tailWitness = readLogPosition(dir);

@@ -8,7 +8,12 @@ export type EngineOptions = HoldfastOptions & {
   readonly settings?: Readonly<Record<string, string | number>>;
 };
 
-type Ready = { readonly ingressUrl: string; readonly adminUrl: string; readonly pid: number };
+type Ready = {
+  readonly ingressUrl: string;
+  readonly adminUrl: string;
+  readonly pid: number;
+  readonly partitionPids?: readonly number[];
+};
 
 /** A `holdfast serve` process on free ports. */
 export class EngineProcess implements AsyncDisposable {
@@ -16,6 +21,8 @@ export class EngineProcess implements AsyncDisposable {
   readonly adminUrl: string;
   /** The pid of the server itself, even when it runs under a wrapper. */
   readonly pid: number;
+  /** The pids of the first processes of the partitions. Empty if the server has one partition. */
+  readonly partitionPids: readonly number[];
   /** The time from spawning the server until it accepted requests, in milliseconds. */
   readonly startMs: number;
   readonly #process: HoldfastProcess;
@@ -25,6 +32,7 @@ export class EngineProcess implements AsyncDisposable {
     this.ingressUrl = ready.ingressUrl;
     this.adminUrl = ready.adminUrl;
     this.pid = ready.pid;
+    this.partitionPids = ready.partitionPids ?? [];
     this.startMs = startMs;
   }
 

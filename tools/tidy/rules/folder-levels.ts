@@ -16,6 +16,7 @@ type Level = readonly [name: string, contents: string];
 export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
   "packages/server": [
     ["embedded", "The embedded engine: `Holdfast.open` and `createTestEngine`"],
+    ["supervisor", "Runs one process for each partition, and passes connections to them"],
     ["server", "`startServer`, which reads the settings and serves the lower layers on two ports"],
     ["cluster", "Leader election, followers and request forwarding for a shared log"],
     ["incidents", "Incident detection, history and notification"],
@@ -50,6 +51,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["codec", "The encoding of records and rows in every released format"],
     ["effect.ts", "The output of the state machine"],
     ["record.ts", "The input of the state machine"],
+    ["partition-rows.ts", "The messages between partitions, and the rows of their outboxes"],
     ["event-rows.ts", "The rows of events, their waiters and their batches"],
     ["rows.ts", "The stored rows"],
     ["page-row.ts", "A page of a stream or list"],
@@ -58,6 +60,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["task-rows.ts", "The remaining work of large cancellations, kills, completions and deadlock searches"],
     ["backlog-rows.ts", "The queues of the backlog and the circuit breakers of deployments"],
     ["release-rows.ts", "The release history of a service"],
+    ["placement.ts", "Maps IDs and keys to partitions"],
     ["limits.ts", "The settings and limits of the state machine"],
     ["json-hash.ts", "The hash that binds an idempotency key to its input"],
     ["hash.ts", "Hash functions that return the same result on every machine"],
@@ -68,6 +71,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["doctor.ts", "Checks a data directory for corrupted or lost data"],
     ["store", "The checkpoint store: the tables as of one log position, in SQLite"],
     ["shared", "The shared log, with one leader and followers that can take over"],
+    ["partition-layout.ts", "The layout file of a data directory that has several partitions"],
     ["log-position.ts", "Records the durable log position in a file outside the log"],
     ["log", "The local log, with one write and one sync per batch in a separate thread"],
     ["moved-directory.ts", "Marks a data directory whose data has moved elsewhere"],

@@ -8,9 +8,9 @@ import type { EndpointManifest, JournalLine, Verdict } from "@holdfast/protocol"
 
 import { CliError } from "../cli-error.ts";
 import type { FileError } from "../dev/messages.ts";
-import { selfCommand } from "../dev/self-command.ts";
 import type { Environment } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
+import { selfCommand } from "../shared/self-command.ts";
 
 export type FromJudge =
   | { readonly kind: "ready"; readonly manifest: EndpointManifest }

@@ -3,7 +3,15 @@ import { join } from "node:path";
 
 import { connect, type RegisterDeploymentRequest } from "@holdfast/client";
 import { shownLine } from "@holdfast/protocol";
-import { startServer, type ClusterPart, type LoadedConfig, type RunningServer } from "@holdfast/server";
+import {
+  hasPartitions,
+  startServer,
+  startSupervisor,
+  type ClusterPart,
+  type LoadedConfig,
+  type RunningSupervisor,
+  type ServerOptions,
+} from "@holdfast/server";
 
 import { defineCommand, type Command } from "../command.ts";
 import { failureLines, failureOf } from "../failure.ts";
@@ -14,6 +22,7 @@ import { registerWhenReachable } from "../server/register-when-reachable.ts";
 import { configOf, serverOptions } from "../server/server-options.ts";
 import { exitCodeOfFailure, startFailure } from "../server/start-failure.ts";
 import { stopSignal, untilAborted } from "../server/stop-signal.ts";
+import { selfCommand } from "../shared/self-command.ts";
 
 export const serve: Command = defineCommand({
   description:
@@ -23,6 +32,11 @@ export const serve: Command = defineCommand({
   args: [],
   options: {
     ...serverOptions,
+    partitions: {
+      type: "string",
+      value: "N",
+      help: "number of partitions, each of which uses its own core; default 1",
+    },
     "service-url": {
       type: "string",
       value: "URL",
@@ -56,7 +70,7 @@ export const serve: Command = defineCommand({
     const log = logSink(config.values["logging.format"], { out, environment });
     const isNew = startsEmpty(config);
     tuneGarbageCollector();
-    const server = await startServer({
+    const server = await start({
       config,
       onFailed: (reason) => {
         log.release();
@@ -88,13 +102,25 @@ export const serve: Command = defineCommand({
   },
 });
 
+type Started = Omit<RunningSupervisor, "pids"> & Partial<Pick<RunningSupervisor, "pids">>;
+
+async function start(options: ServerOptions): Promise<Started> {
+  if (!hasPartitions(options.config)) {
+    const server = await startServer(options);
+    return Object.assign(server, { recovery: server.engine.recovery });
+  }
+  const { file, args } = selfCommand();
+  return await startSupervisor({ ...options, program: { file, args: [...args, "partition-process"] } });
+}
+
 /**
  * Returns true if the server has no data to start from. Always false with a shared log, because the data directory is then
  * only a copy.
  */
 function startsEmpty({ values }: LoadedConfig): boolean {
   return (
-    values["log.url"] === "" && !["log", "checkpoint.db"].some((name) => existsSync(join(values.data, name)))
+    values["log.url"] === "" &&
+    !["log", "checkpoint.db", "partitions.json"].some((name) => existsSync(join(values.data, name)))
   );
 }
 
@@ -104,11 +130,11 @@ function authenticationText({ values }: LoadedConfig): string {
   return `ingress: ${ingress}, admin API: ${admin}`;
 }
 
-function announce(server: RunningServer, config: LoadedConfig, isNew: boolean, out: Output): void {
-  const { ingressUrl, adminUrl, data, cluster, engine } = server;
-  const { records, continued } = engine.recovery;
+function announce(server: Started, config: LoadedConfig, isNew: boolean, out: Output): void {
+  const { ingressUrl, adminUrl, data, cluster, recovery, pids } = server;
+  const { records, continued } = recovery;
   if (out.isJson) {
-    const where = { ingressUrl, adminUrl, data, pid: process.pid };
+    const where = { ingressUrl, adminUrl, data, pid: process.pid, partitionPids: pids };
     out.jsonLine({ event: "ready", ready: true, ...where, records, continued });
     return;
   }
@@ -119,6 +145,7 @@ function announce(server: RunningServer, config: LoadedConfig, isNew: boolean, o
     ["  Console", "open the admin URL in a browser"],
     ["  Authentication", authenticationText(config)],
     ["  Data", isNew ? `${data} (new, empty data directory)` : data],
+    ["  Partitions", pids?.length.toString()],
     ["  Shared log", cluster === undefined ? undefined : partIn(cluster)],
     [
       "  Resumed",
@@ -140,7 +167,7 @@ type Registration = Pick<RegisterDeploymentRequest, "url" | "release" | "force" 
 async function register(
   request: Registration,
   scope: {
-    readonly server: RunningServer;
+    readonly server: Started;
     readonly config: LoadedConfig;
     readonly out: Output;
     readonly stop: AbortSignal;

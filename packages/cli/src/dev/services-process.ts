@@ -6,8 +6,8 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 
+import { selfCommand } from "../shared/self-command.ts";
 import type { FileError, FromServices, ToServices } from "./messages.ts";
-import { selfCommand } from "./self-command.ts";
 
 /** The time that the process has to exit after the drain timeout, in milliseconds. */
 const EXIT_MS_MAX = 2_000;

@@ -35,7 +35,7 @@ export type ServerValues = ValuesOf<typeof serverOptions>;
 
 /** Loads the configuration. Arguments override environment variables, which override the file. */
 export function configOf(
-  options: ServerValues,
+  options: ServerValues & { readonly partitions?: string | undefined },
   environment: Environment,
   defaults: { readonly data?: string } = {},
 ): LoadedConfig {
@@ -46,6 +46,7 @@ export function configOf(
     arguments: {
       data: options.data ?? defaults.data,
       "log.url": options.log,
+      "partitions.count": options.partitions,
       "ingress.port": readPort(options["ingress-port"], "--ingress-port"),
       "admin.port": readPort(options["admin-port"], "--admin-port"),
       ...readPairs(options.set, "--set"),

@@ -7,6 +7,7 @@ import {
   LogMovedError,
   LogUnreachableError,
   LogVersionError,
+  PartitionStartError,
   RecordVersionError,
   SHARED_LOG,
   StoreCorruptError,
@@ -33,6 +34,7 @@ const SQLITE_NOT_A_DATABASE = 26;
 /** Converts a known startup error to a `CliError` and returns other errors unchanged. `directory` is the data directory. */
 export function startFailure(cause: unknown, directory: string): unknown {
   if (!(cause instanceof Error)) return cause;
+  if (cause instanceof PartitionStartError) return partitionFailure(cause);
   if (cause instanceof DirectoryLockedError) return locked(cause);
   if (cause instanceof DirectoryMovedError) {
     return new CliError("data-moved", cause.message, {
@@ -97,6 +99,14 @@ export function startFailure(cause: unknown, directory: string): unknown {
     });
   }
   return systemFailure(cause);
+}
+
+/** The partition's process has already converted its error. */
+function partitionFailure({ message, failure: { error, hint, exitCode } }: PartitionStartError): CliError {
+  return new CliError(error, message, {
+    exitCode: exitCode as ExitCode,
+    ...(hint === undefined ? {} : { hint }),
+  });
 }
 
 /** Converts an error about a shared log. Returns undefined for other errors. */

@@ -14,6 +14,7 @@ import { inboxKey, objectKeyOf, splitObjectKey, type Tables } from "../tables/ta
 import { BucketCounts } from "./bucket-counts.ts";
 import { BacklogCheck } from "./check-backlog.ts";
 import { checkEvents } from "./check-events.ts";
+import { checkOutboxes } from "./check-outboxes.ts";
 import { checkReady } from "./check-ready.ts";
 import { SequenceCheck } from "./check-sequences.ts";
 import { SliceTimers } from "./slice-timers.ts";
@@ -96,6 +97,7 @@ export function checkTables(tables: Tables): TableReport {
   for (const problem of backlog.problems()) report("the backlog", problem);
   sequences.finish(sliceTimers);
   checkEvents(tables, sliceTimers, report);
+  checkOutboxes(tables, report);
   for (const subject of sliceTimers.unclaimed()) report(subject, "has a timer, but does not exist");
   return { invocations, byStatus, objects, timers, journalEntries, problems };
 }
@@ -155,6 +157,7 @@ function checkOperation(
   if (row.status === "completed") return `is completed but still has an open ${operation.kind} operation`;
   switch (operation.kind) {
     case "run":
+    case "remote":
       return undefined;
     case "sleep":
       return tables.timers.get(operation.timer) === undefined
@@ -168,6 +171,7 @@ function checkOperation(
       return checkPromiseWait(tables, row, operation.detail);
     case "call":
     case "attach": {
+      if (tables.partitions.remoteOwnerOf(operation.detail) !== undefined) return undefined;
       const target = tables.invocations.get(operation.detail);
       if (target === undefined) return `is waiting for ${operation.detail}, which does not exist`;
       if (target.status === "completed")

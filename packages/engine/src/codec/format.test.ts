@@ -18,6 +18,7 @@ import { BinaryWriter } from "./binary.ts";
 import { BATCH_CODEC, EVENT_CODEC, PENDING_EVENT_CODEC } from "./event-codec.ts";
 import { decodeInvocation, encodeInvocation } from "./invocation-codec.ts";
 import { decodeChunk, encodeChunk } from "./journal-codec.ts";
+import { encodePartitionMessage } from "./partition-codec.ts";
 import { decodeRecords, encodeRecord, RECORD_KINDS } from "./record-codec.ts";
 import {
   decodeDeployment,
@@ -545,6 +546,34 @@ const SAMPLES: readonly Sample[] = [
     0,
   ),
   recordSample({ kind: "patch-state", ...SCOPED_KEY, expectedVersion: 3, entries: [], clearsLists: true }, 0),
+  recordSample(
+    { kind: "set-placement", placement: { count: 2, slots: [0, 1], pinned: ["a"], partition: 1 } },
+    0,
+  ),
+  recordSample(
+    {
+      kind: "receive",
+      from: 1,
+      first: 7,
+      acknowledged: 3,
+      messages: [
+        {
+          bytes: encodePartitionMessage(
+            {
+              kind: "signal",
+              id: "inv_1",
+              name: "go",
+              result: { kind: "value", value: ITEM },
+              sender: "inv_2",
+            },
+            5,
+          ),
+          reservedId: undefined,
+        },
+      ],
+    },
+    0,
+  ),
   codecSample(
     "page",
     PAGE_CODEC,

@@ -59,6 +59,7 @@ const OPEN_KINDS: ReadonlyArray<OpenOperation["kind"]> = [
   "promise",
   "attach",
   "event",
+  "remote",
 ];
 const WAITER_KINDS: ReadonlyArray<Waiter["kind"]> = ["call", "attach"];
 const EVENT_KINDS: ReadonlyArray<InvocationEvent["kind"]> = [

@@ -15,6 +15,7 @@
 import type { EndpointManifest, FlowControl } from "@holdfast/protocol";
 
 import { defaultFoldSettings, type FoldSettings } from "../limits.ts";
+import type { Placement } from "../placement.ts";
 import {
   ACTION_KINDS,
   ACTION_RECORDS,
@@ -37,6 +38,7 @@ import type { ScheduleChange, ScheduleTick } from "../schedule-rows.ts";
 import { BinaryReader, type BinaryWriter, DecodeError } from "./binary.ts";
 import { readEmitEvent, writeEmitEvent } from "./event-codec.ts";
 import { readMove, writeMove } from "./move-codec.ts";
+import { readReceive, writeReceive } from "./partition-codec.ts";
 import { readRestartSlice, writeRestartSlice } from "./restart-slice-codec.ts";
 import { readResult, writeResult } from "./result-codec.ts";
 import { readFlow, readSource, readTarget, writeFlow, writeSource, writeTarget } from "./target-codec.ts";
@@ -75,6 +77,8 @@ const OTHER_CODES = {
   "schedules-due": 26,
   "restart-slice": 27,
   "emit-event": 28,
+  receive: 29,
+  "set-placement": 30,
 } as const satisfies Readonly<Record<Exclude<RecordBody, ActionRecord>["kind"], number>>;
 
 export const KIND_CODES = {
@@ -297,6 +301,10 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
       return;
     case "emit-event":
       return writeEmitEvent(writer, body);
+    case "receive":
+      return writeReceive(writer, body);
+    case "set-placement":
+      return writer.string(JSON.stringify(body.placement));
     case "restart-slice":
       writeRestartSlice(writer, body);
       return;
@@ -554,6 +562,10 @@ function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): R
       return { kind, ticks: reader.json() as ScheduleTick[] };
     case "emit-event":
       return readEmitEvent(reader);
+    case "receive":
+      return readReceive(reader);
+    case "set-placement":
+      return { kind, placement: reader.json() as Placement };
     case "restart-slice":
       return readRestartSlice(reader);
     case "keep-documents":

@@ -5,6 +5,7 @@ import type { Outcome } from "../effect.ts";
 import { isHashOf } from "../json-hash.ts";
 import type { InvokeRecord } from "../record.ts";
 import type { Target } from "../rows.ts";
+import { refuseMisplaced, refuseSplitGroup } from "../rules/call-placement.ts";
 import type { Fold } from "../rules/fold.ts";
 import { cachedDigest } from "../rules/input-digest.ts";
 import { isStrict } from "../rules/restate.ts";
@@ -16,6 +17,9 @@ export function invoke(fold: Fold, record: InvokeRecord): Outcome {
   const target = resolveTarget(fold, service, handler, key, record.target);
   if (isRefusal(target)) return { ok: false, ...target };
   if ((target.kind === "run") !== (record.target.kind === "run")) return refuseChangedKind(target);
+  const misplaced =
+    refuseMisplaced(fold.tables, record.id) ?? refuseSplitGroup(fold.tables, { ...record, target });
+  if (misplaced !== undefined) return { ok: false, ...misplaced };
   const submitted = submit(fold, { ...record, target });
   if (submitted.kind === "refused") return { ok: false, ...submitted.refusal };
   const { row } = submitted;

@@ -8,7 +8,7 @@ import type { Fold } from "./fold.ts";
 import { startOrQueue } from "./locks.ts";
 
 /** Returns the row key of the invocation's group, or undefined if it has no group. */
-export function groupKeyOf({ target, extras }: Readonly<Invocation>): string | undefined {
+export function groupKeyOf({ target, extras }: Pick<Invocation, "target" | "extras">): string | undefined {
   const { debounceMs = 0, singleton, group = "" } = extras?.queueing ?? {};
   if (debounceMs === 0 && singleton === undefined) return undefined;
   const { service, handler, key, scope = "", limitKey = "" } = target;

@@ -29,7 +29,8 @@ export function visitCallTree(fold: Fold, root: string, visit: (row: Invocation)
 
 /**
  * Returns true if the descendants of `root` fit in the record's budget. If they do not fit, the rows that were read
- * to find that out are charged to the budget.
+ * to find that out are charged to the budget. A tree that reaches another partition never fits, because only tasks are sent
+ * there.
  *
  * `childrenOf` may stop after `limit` children. It returns `undefined` if an invocation alone is too large.
  */
@@ -44,7 +45,11 @@ export function fitsInRecord(
     const row = fold.tables.invocations.get(id);
     if (row === undefined || row.status === "completed") continue;
     const children = childrenOf(row, Math.max(0, fold.budget) + 1);
-    if (children === undefined || ids.size - 1 + children.length > Math.max(0, fold.budget)) {
+    if (
+      children === undefined ||
+      ids.size - 1 + children.length > Math.max(0, fold.budget) ||
+      children.some((child) => fold.tables.partitions.remoteOwnerOf(child) !== undefined)
+    ) {
       fold.budget -= ids.size - 1;
       return false;
     }

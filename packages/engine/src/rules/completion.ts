@@ -17,6 +17,7 @@ import { dropEmptyObject, leaveInbox, releaseLock } from "./locks.ts";
 import { forwardPendingStop } from "./pending-stops.ts";
 import { closePromises, runOf } from "./promises.ts";
 import { countCompletion } from "./release-outcomes.ts";
+import { isUnconfirmed, removeAliases } from "./remote-tasks.ts";
 import { finishReading, removeJournal } from "./restate-kill.ts";
 import { endScheduledRun } from "./schedules.ts";
 import { spend } from "./slices.ts";
@@ -56,6 +57,7 @@ export function recordOutcome(fold: Fold, row: Invocation, outcome: Result): voi
   stopWaiting(fold, row);
   if ((row.extras?.cancelledAt ?? row.extras?.cancels) !== undefined)
     setExtras(row, { cancelledAt: undefined, cancels: undefined });
+  if (row.extras?.aliases !== undefined) removeAliases(fold.tables, row);
   row.result = result;
   row.completedAt = fold.at;
   enterStatus(fold, row, "completed");
@@ -95,16 +97,20 @@ function closeOperations(fold: Fold, row: Invocation): void {
   const deferred: Task[] = [];
   const promises = new Map<string, number[]>();
   let free = FREE_OPERATIONS;
-  row.open.forEach(({ kind, detail, timer }, number) => {
+  row.open.forEach((operation, number) => {
+    const { kind, detail, timer } = operation;
     if (kind === "promise") {
       if (!promises.has(detail)) promises.set(detail, []);
       promises.get(detail)?.push(number);
     }
-    if (kind === "promise" || kind === "run") return;
+    // The reply to a request removes its waiter.
+    if (kind === "promise" || kind === "run" || kind === "remote" || isUnconfirmed(operation)) return;
     const subject = kind === "sleep" || kind === "event" ? timer : detail;
     const task: Task = { kind: CLOSING_TASKS[kind], subject, source: row.id, number };
     free -= 1;
-    if (free < 0 && !spend(fold)) deferred.push(task);
+    // A remote waiter is always removed later, when the stops that this record causes are known. See `remote-tasks.ts`.
+    const isRemote = task.kind === "leave" && fold.tables.partitions.remoteOwnerOf(subject) !== undefined;
+    if (isRemote || (free < 0 && !spend(fold))) deferred.push(task);
     else if (kind === "sleep") clearTimer(fold, timer);
     else if (kind === "event") removeEventWaiter(fold.tables, timer);
     else leaveWaiters(fold.tables, task);

@@ -29,7 +29,7 @@ export function followDeclaredSchedules(fold: Fold): void {
   const { schedules, settings } = fold.tables;
   // Servers before the fifth edition stored the manifests of newer SDKs but ignored their schedules, so a replay must ignore
   // them too.
-  if (!isFifthEdition(settings)) return;
+  if (!isFifthEdition(settings) || !fold.tables.partitions.isCoordinator) return;
   const wanted = declaredIn(fold.tables);
   // Sort for determinism. The order of `tables.services` depends on whether the tables were loaded from a checkpoint.
   for (const [name, declared] of [...wanted].sort(([a], [b]) => byCodeUnit(a, b))) {

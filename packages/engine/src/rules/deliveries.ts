@@ -6,6 +6,7 @@ import type { Task } from "../task-rows.ts";
 import { deliverAcceptedEvents } from "./event-waits.ts";
 import type { Fold } from "./fold.ts";
 import { completeOperation } from "./journal.ts";
+import { forwardTask } from "./remote-tasks.ts";
 import { spend, spendOnCopy } from "./slices.ts";
 import { deferTasks, isDelivery } from "./tasks.ts";
 
@@ -28,9 +29,11 @@ export function deliverToAll(fold: Fold, deliveries: readonly Task[], result: Re
   }
 }
 
-export function deliverResult(fold: Fold, { kind, subject, source, number }: Task, result: Result): void {
+export function deliverResult(fold: Fold, task: Task, result: Result): void {
+  const { kind, subject, source, number } = task;
   assert(kind === "call" || kind === "attach" || kind === "promise", "the task is not a delivery");
   if (result.kind === "value") spendOnCopy(fold, result.value);
+  if (forwardTask(fold, task, { result })) return;
   completeOperation(
     fold,
     { id: subject, completionId: number, kind, source },

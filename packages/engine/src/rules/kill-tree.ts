@@ -7,7 +7,7 @@ import { calleesOf, fitsInRecord, visitCallTree } from "./call-tree.ts";
 import { recordOutcome } from "./completion.ts";
 import type { Fold } from "./fold.ts";
 import { ANCESTORS_MAX, killTasks, pendingStop } from "./pending-stops.ts";
-import { invokedBy, isCreatedBy, needsJournalTasks } from "./restate-kill.ts";
+import { invokedBy, isCreatedBy, needsJournalTasks, requestedBy } from "./restate-kill.ts";
 import { pushTasks, scheduleStack, type TaskStack } from "./tasks.ts";
 import { currentWaiters } from "./waiters.ts";
 
@@ -15,7 +15,9 @@ import { currentWaiters } from "./waiters.ts";
 export function killCallTree(fold: Fold, id: string): void {
   const { tables } = fold;
   const fits = fitsInRecord(fold, id, (row, limit) =>
-    needsJournalTasks(row) ? undefined : calleesOf(tables, row, limit).concat(invokedBy(tables, row)),
+    needsJournalTasks(row)
+      ? undefined
+      : calleesOf(tables, row, limit).concat(invokedBy(tables, row), requestedBy(tables, row)),
   );
   if (!fits) {
     const stack: TaskStack = { top: "" };

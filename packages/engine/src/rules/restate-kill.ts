@@ -31,6 +31,12 @@ export function needsJournalTasks(row: Readonly<Invocation>): boolean {
   return usesRestateSdk(row) && row.journalLength > READ_ENTRIES;
 }
 
+/** Returns the targets of a Restate handler's requests that have no reply yet, and that its journal therefore lacks. */
+export function requestedBy(tables: Tables, row: Readonly<Invocation>): string[] {
+  if (!usesRestateSdk(row) || tables.partitions.placement === undefined) return [];
+  return [...row.open.values()].filter(({ kind }) => kind === "remote").map(({ detail }) => detail);
+}
+
 /** Returns the targets of a Restate handler's calls and sends in the entries `from <= index < to`. */
 export function invokedBy(
   tables: Tables,
@@ -54,8 +60,8 @@ export function invokedBy(
 
 /** Returns the tasks that kill the invocations that `row` created. */
 export function createdTasks(tables: Tables, row: Readonly<Invocation>): Task[] {
-  if (!needsJournalTasks(row)) return stopTasks("kill-created", row.id, invokedBy(tables, row));
-  const tasks: Task[] = [];
+  const tasks = stopTasks("kill-created", row.id, requestedBy(tables, row));
+  if (!needsJournalTasks(row)) return stopTasks("kill-created", row.id, invokedBy(tables, row)).concat(tasks);
   for (let number = 0; number < row.journalLength; number += READ_ENTRIES)
     tasks.push({ kind: "read-journal", subject: journalSubject(row.id), source: row.id, number });
   return tasks;

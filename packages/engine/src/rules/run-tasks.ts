@@ -6,9 +6,10 @@ import { deliverResult } from "./deliveries.ts";
 import { removeEventWaiter } from "./event-waits.ts";
 import type { Fold } from "./fold.ts";
 import { killCallee } from "./kill-tree.ts";
+import { forwardTask } from "./remote-tasks.ts";
 import { readCreated } from "./restate-kill.ts";
 import { spend } from "./slices.ts";
-import { pushTasks, scheduleStack, type TaskStack } from "./tasks.ts";
+import { isStop, pushTasks, scheduleStack, type TaskStack } from "./tasks.ts";
 import { clearTimer } from "./timers.ts";
 import { leaveWaiters } from "./waiters.ts";
 
@@ -25,7 +26,8 @@ export function runTasks(fold: Fold, top: string): void {
   scheduleStack(fold, stack);
 }
 
-function runTask(fold: Fold, stack: TaskStack, task: Task, context: TaskContext): void {
+export function runTask(fold: Fold, stack: TaskStack, task: Task, context: TaskContext): void {
+  if ((isStop(task) || task.kind === "leave") && forwardTask(fold, task, context)) return;
   switch (task.kind) {
     case "cancel":
       return cancelCallee(fold, stack, task.subject, context.by ?? "");

@@ -41,6 +41,8 @@ export type Submission = {
   readonly sentBy?: string | undefined;
   readonly inherited?: Inheritance | undefined;
   readonly extras?: InvocationExtras | undefined;
+  /** True if the call was accepted earlier, and can therefore not be rejected for a full inbox. */
+  readonly isAccepted?: boolean;
 };
 
 export type Submitted =
@@ -106,7 +108,8 @@ export function submit(fold: Fold, submission: Submission): Submitted {
   const existing = findExisting(tables, submission);
   if (existing !== undefined && !isKeyFree(tables, existing)) return { kind: "existed", row: existing };
   // The inboxes of an event's subscribers were checked when the event was accepted.
-  const refusal = submission.source.kind === "event" ? undefined : refuseFullInbox(fold, submission);
+  const isAccepted = submission.isAccepted === true || submission.source.kind === "event";
+  const refusal = isAccepted ? undefined : refuseFullInbox(fold, submission);
   if (refusal !== undefined) return { kind: "refused", refusal };
   if (existing !== undefined) forgetInvocation(fold, existing);
   const row = newInvocation(fold, submission);

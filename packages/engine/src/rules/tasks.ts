@@ -41,3 +41,8 @@ export function deferTasks(fold: Fold, tasks: readonly Task[], context: TaskCont
 export function isDelivery({ kind }: Task): boolean {
   return kind === "call" || kind === "attach" || kind === "promise";
 }
+
+/** Returns true if the task cancels or kills its subject. */
+export function isStop({ kind }: Task): boolean {
+  return kind === "cancel" || kind === "kill" || kind === "kill-created";
+}

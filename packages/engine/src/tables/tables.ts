@@ -62,6 +62,7 @@ import { EventTables } from "./event-tables.ts";
 import { CHUNK_ENTRIES_MAX, invocationTable } from "./invocation-table.ts";
 import { indexOfRules, type LimitRuleIndex } from "./limit-rule-index.ts";
 import { PackedWrites } from "./packed-writes.ts";
+import { PartitionTables } from "./partition-tables.ts";
 import { RestartTables } from "./restart-tables.ts";
 import { ScheduleTables } from "./schedule-tables.ts";
 import { SequenceTables } from "./sequence-tables.ts";
@@ -181,6 +182,7 @@ export class Tables {
   readonly restarts: RestartTables;
   readonly sequences: SequenceTables;
   readonly events: EventTables;
+  readonly partitions: PartitionTables;
   readonly #limitRules: Table<LimitRulesRow>;
   readonly #tagPaths: Table<TagPathsRow>;
   readonly #backlogs: Table<BacklogRow>;
@@ -231,6 +233,7 @@ export class Tables {
     this.restarts = new RestartTables(source);
     this.sequences = new SequenceTables(source);
     this.events = new EventTables(source);
+    this.partitions = new PartitionTables(source);
     this.schedules = new ScheduleTables(source);
     this.tasks = new TaskTable(source);
     this.deadlocks = new DeadlockTables(source);
@@ -471,6 +474,7 @@ export class Tables {
       this.timers.dirtyCount +
       this.inbox.dirtyCount +
       this.schedules.dirtyCount +
+      this.partitions.messages.dirtyCount +
       this.sequences.pages.dirtyCount
     );
   }
@@ -494,6 +498,7 @@ export class Tables {
       this.restarts.table,
       ...this.sequences.tables,
       ...this.events.tables,
+      ...this.partitions.tables,
       this.#limitRules,
       this.#tagPaths,
       this.#backlogs,

@@ -61,6 +61,7 @@ function reasonOfOperation({ kind, failures }: OpenOperation): WaitReason {
       return "decision";
     case "call":
     case "attach":
+    case "remote":
       return "call";
     case "sleep":
       return "timer";

@@ -365,6 +365,13 @@ export const anyBody: fc.Arbitrary<RecordBody> = fc.oneof(
       maxLength: 3,
     }),
   }),
+  body("receive", {
+    from: fc.nat(63),
+    first: fc.nat(),
+    acknowledged: fc.nat(),
+    messages: fc.array(fc.record({ bytes, reservedId: optionalText }, PLAIN), { maxLength: 3 }),
+  }),
+  body("set-placement", { placement: fc.constant({ count: 2, slots: [0, 1], pinned: ["a"], partition: 1 }) }),
   body("keep-documents", {}),
 );
 

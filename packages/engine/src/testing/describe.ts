@@ -88,6 +88,8 @@ export function describeEffect(effect: Effect): string {
       return `deliver ${effect.id}#${effect.attempt} ${describeEntry(effect.entry)}`;
     case "stream-written":
       return `stream-written ${effect.key} ${effect.next}`;
+    case "send-messages":
+      return `send-messages ${effect.to} ${effect.tail}`;
     case "ack-run":
       return `ack-run ${effect.id}#${effect.attempt} ${effect.completionId}`;
     case "abort-attempt":

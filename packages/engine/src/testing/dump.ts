@@ -50,7 +50,21 @@ export function dumpTables(tables: Tables): Dump {
     dump.set(key, flatten({ bytes: value.join() }));
   for (const [key, row] of sequenceAndEventRows(tables)) dump.set(key, flatten(row));
   if (tables.events.log.position > 0) dump.set("event log", flatten(tables.events.log));
+  for (const [key, row] of partitionRows(tables)) dump.set(key, flatten(row));
   return dump;
+}
+
+function partitionRows({ partitions }: Tables): Array<readonly [string, object]> {
+  const { placement, configVersion } = partitions;
+  if (placement === undefined) return [];
+  return [
+    ["placement", { text: JSON.stringify(placement), configVersion }],
+    ...partitions.others.map((other) => [`link ${other}`, partitions.link(other)] as const),
+    ...rowsUnder(partitions.messages, "partitions/outbox/").map(
+      ([key, bytes]) => [key, { bytes: bytes.join() }] as const,
+    ),
+    ...rowsUnder(partitions.aliases, "partitions/aliases/").map(([key, id]) => [key, { id }] as const),
+  ];
 }
 
 /** Returns the rows whose keys have a prefix, in key order. */

@@ -12,7 +12,7 @@ import type { Clock } from "../base/clock.ts";
 import type { Lead } from "./leader-watch.ts";
 import { LINK_PROTOCOL, LinkSocket } from "./link-socket.ts";
 import type { FromLeader, LinkedAnswer, LinkedRequest, ToLeader } from "./linked-calls.ts";
-import type { PeerClient } from "./peer-link.ts";
+import { PARTITION_HEADER, type PeerClient } from "./peer-link.ts";
 
 /** The delay before reconnecting to an unreachable leader, in ms. */
 export const RETRY_MS = 50;
@@ -51,6 +51,7 @@ export class CallLink {
   readonly #clock: Clock;
   readonly #client: PeerClient;
   readonly #lead: Lead;
+  readonly #partition: number | undefined;
   readonly #unsent = new Map<number, LinkedCall>();
   /**
    * All open connections. They include connections on which the leader no longer accepts new requests, but may still respond
@@ -64,7 +65,8 @@ export class CallLink {
   #isUnsupported = false;
 
   /** The link closes when `lead.over` aborts, which happens when the leader changes. */
-  constructor(clock: Clock, client: PeerClient, lead: Lead) {
+  constructor(clock: Clock, client: PeerClient, lead: Lead, partition?: number) {
+    this.#partition = partition;
     this.#clock = clock;
     this.#client = client;
     this.#lead = lead;
@@ -97,7 +99,11 @@ export class CallLink {
   }
 
   #dial(): void {
-    const headers = { connection: "upgrade", upgrade: LINK_PROTOCOL };
+    const headers = {
+      connection: "upgrade",
+      upgrade: LINK_PROTOCOL,
+      [PARTITION_HEADER]: this.#partition ?? "",
+    };
     const asked = this.#client.request(this.#lead.node, { headers });
     const stopWaiting = this.#clock.after(CONNECT_MS, () => asked.destroy());
     let isSettled = false;

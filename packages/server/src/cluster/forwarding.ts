@@ -3,7 +3,6 @@
  * ID, so that the call executes once and its caller gets the result.
  */
 
-import { randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 
 import { HoldfastError, IngressHeader, type ErrorSource, type ProblemJson } from "@holdfast/protocol";
@@ -11,7 +10,13 @@ import { HoldfastError, IngressHeader, type ErrorSource, type ProblemJson } from
 import type { Clock } from "../base/clock.ts";
 import { checkAccess, type AccessRules } from "../http/access.ts";
 import { isEventStreamRequest } from "../http/event-stream-path.ts";
-import type { Forwarded, HttpHandler, HttpRequest, HttpResponse } from "../http/exchange.ts";
+import {
+  newRequestId,
+  type Forwarded,
+  type HttpHandler,
+  type HttpRequest,
+  type HttpResponse,
+} from "../http/exchange.ts";
 import type { ReceiveBudget } from "../http/receive-budget.ts";
 import { readBody } from "../http/request-body.ts";
 import { sendError } from "../http/response.ts";
@@ -46,6 +51,8 @@ export type ForwardingOptions = {
   readonly source: Source;
   readonly clock: Clock;
   readonly watch: LeaderWatch;
+  /** The partition whose leader `watch` tracks, if there are several. */
+  readonly partition?: number | undefined;
   readonly client: PeerClient;
   readonly rules: AccessRules;
   readonly limit: { readonly bytesMax: number; readonly name: string; readonly budget: ReceiveBudget };
@@ -120,7 +127,7 @@ export function forwarding(options: ForwardingOptions): HttpHandler {
 }
 
 async function forward(
-  { source, clock, watch }: ForwardingOptions,
+  { source, clock, watch, partition }: ForwardingOptions,
   attempt: Attempt,
   request: Request,
 ): Promise<void> {
@@ -129,10 +136,14 @@ async function forward(
   // is retried only once: if it stalled two leaders until they lost leadership, further retries would stall every other server.
   const isAdminWrite = source === "admin" && req.method !== "GET";
   let repeats = source === "ingress" ? Infinity : isAdminWrite ? 0 : 1;
-  const origin = { requestId: randomBytes(10).toString("hex"), client: req.socket.remoteAddress };
+  const origin = req.forwarded ?? {
+    requestId: newRequestId(),
+    client: req.socket.remoteAddress,
+    isRepeated: false,
+  };
   let until = clock.elapsed() + PATIENCE_MS;
   let after = 0;
-  let isRepeated = false;
+  let { isRepeated } = origin;
   /**
    * True if a leader may have accepted the request. From then on the caller must not get a rejection, because clients resend
    * rejected requests, which could run the call twice.
@@ -143,7 +154,10 @@ async function forward(
   while (!request.isOver) {
     const lead = await watch.next(PATIENCE_MS, after);
     if (request.isOver || res.destroyed) return;
-    if (lead === undefined) throw notReady("the cluster has no leader");
+    if (lead === undefined)
+      throw notReady(
+        partition === undefined ? "the cluster has no leader" : `partition ${partition} is unavailable`,
+      );
     const answer = await attempt(lead, request, { ...origin, isRepeated }, until);
     if (answer === "unreachable") {
       if (clock.elapsed() >= until) throw notReady(outOfReach(lead.node));
@@ -197,7 +211,7 @@ function overLinks(options: ForwardingOptions): Attempt {
   const toOlderLeader = overHttp(options);
   return async (lead, request, forwarded, until) => {
     const { req, res, body } = request;
-    const link = links.get(lead) ?? new CallLink(options.clock, options.client, lead);
+    const link = links.get(lead) ?? new CallLink(options.clock, options.client, lead, options.partition);
     links.set(lead, link);
     const outcome = await new Promise<LinkOutcome>((settle) => {
       const { method = "GET", url = "/" } = req;
@@ -229,11 +243,14 @@ function overLinks(options: ForwardingOptions): Attempt {
 }
 
 /** Sends each request over its own connection. */
-function overHttp({ source, clock, client }: ForwardingOptions): Attempt {
+function overHttp({ source, clock, client, partition }: ForwardingOptions): Attempt {
   return ({ node, over }, request, forwarded) =>
     new Promise((resolve) => {
       const { method = "GET", url: path = "/" } = request.req;
-      const headers = { ...headersOf(request), [FORWARDED_HEADER]: JSON.stringify({ source, ...forwarded }) };
+      const headers = {
+        ...headersOf(request),
+        [FORWARDED_HEADER]: JSON.stringify({ source, partition, ...forwarded }),
+      };
       // Use a separate signal for each request, because Node warns about many listeners on one signal.
       const sent = client.request(node, { method, path, headers, signal: AbortSignal.any([over]) });
       request.giveUp = () => sent.destroy();
@@ -323,6 +340,7 @@ function writeHead({ statusCode, rawHeaders }: IncomingMessage, res: HttpRespons
 export function receiveForwarded(
   handlerOf: (source: Source) => HttpHandler | undefined,
   onDefect: (error: unknown) => void,
+  ownPartition?: number,
 ): PeerHandler {
   return (req, res) => {
     const about = req.headers[FORWARDED_HEADER];
@@ -330,9 +348,10 @@ export function receiveForwarded(
       res.writeHead(BAD_REQUEST).end();
       return;
     }
-    const { source, ...forwarded } = JSON.parse(about) as Forwarded & { readonly source: Source };
+    const { source, partition, ...forwarded } = JSON.parse(about) as Forwarded &
+      Pick<ForwardingOptions, "source" | "partition">;
     const handler = handlerOf(source);
-    if (handler === undefined) {
+    if (handler === undefined || partition !== ownPartition) {
       res.writeHead(MISDIRECTED).end();
       return;
     }

@@ -7,7 +7,7 @@ import { BusyMap } from "@holdfast/protocol";
 import type { Forwarded, HttpHandler, WholeResponse } from "../http/exchange.ts";
 import { sendError } from "../http/response.ts";
 import { LINK_PROTOCOL, LinkSocket } from "./link-socket.ts";
-import type { UpgradeHandler } from "./peer-link.ts";
+import { PARTITION_HEADER, type UpgradeHandler } from "./peer-link.ts";
 
 export type LinkedRequest = {
   readonly method: string;
@@ -33,12 +33,14 @@ export type FromLeader = { readonly number: number; readonly answer?: LinkedAnsw
 export function receiveCalls(
   ingress: () => HttpHandler | undefined,
   onDefect: (error: unknown) => void,
+  partition?: number,
 ): UpgradeHandler {
   return (upgrade, socket, begun) => {
+    const isIntended = (upgrade.headers[PARTITION_HEADER] ?? "") === String(partition ?? "");
     const refusal =
       upgrade.headers.upgrade !== LINK_PROTOCOL
         ? "400 Bad Request"
-        : ingress() === undefined && "421 Misdirected Request";
+        : (ingress() === undefined || !isIntended) && "421 Misdirected Request";
     if (refusal !== false) {
       socket.end(`HTTP/1.1 ${refusal}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`);
       return;

@@ -9,6 +9,7 @@ import type { ClientRequest, IncomingMessage, RequestOptions, Server, ServerResp
 import { Agent, createServer, request } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
 
+import { OpenSockets } from "../http/open-sockets.ts";
 import type { Node } from "./node.ts";
 
 const IDENTITY = "holdfast";
@@ -21,25 +22,11 @@ const SERVER_IDLE_MS = 60_000;
 /** Larger than the headers that any server accepts from its clients. */
 const HEADER_BYTES_MAX = 1024 * 1024;
 
+/** Names the partition that an upgrade request is meant for, because a port can be reused by another partition's process. */
+export const PARTITION_HEADER = "x-holdfast-to-partition";
+
 export type PeerHandler = (req: IncomingMessage, res: ServerResponse) => void;
 export type UpgradeHandler = (req: IncomingMessage, socket: Socket, begun: Buffer) => void;
-
-/**
- * Tracks sockets so that their owner can close them. Node's server and agent do not track upgraded sockets or sockets that
- * are still in their handshake.
- */
-class OpenSockets {
-  readonly #sockets = new Set<Socket>();
-
-  add(socket: Socket): void {
-    this.#sockets.add(socket);
-    socket.once("close", () => this.#sockets.delete(socket));
-  }
-
-  destroy(): void {
-    for (const socket of this.#sockets) socket.destroy();
-  }
-}
 
 export class PeerServer {
   readonly #server: Server;

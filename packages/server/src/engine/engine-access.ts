@@ -21,6 +21,7 @@ import type { Sample } from "../metrics/sample.ts";
 import type { Urgency } from "../partition/batcher.ts";
 import type { InvocationAddress } from "../partition/invocation-ids.ts";
 import type { StreamListener } from "../partition/stream-watchers.ts";
+import type { PartitionCalls } from "./partition-calls.ts";
 
 /** The handlers served at an address, whether or not they are registered as a deployment. */
 export type Code = Readonly<Pick<DeploymentRow, "id" | "url" | "headers" | "manifest">>;
@@ -31,6 +32,8 @@ export interface EngineAccess {
    * response on it.
    */
   readonly tables: Tables;
+  /** Set while the engine serves as one partition of several. */
+  readonly partitions?: PartitionCalls | undefined;
   readonly bodies: BodyProcessor;
   readonly verifications: Verifications;
   readonly meters: Pick<HandlerMeters, "rejected" | "count">;

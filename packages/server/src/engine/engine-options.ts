@@ -2,7 +2,7 @@
 
 import type { KeyObject } from "node:crypto";
 
-import type { FoldSettings, Tables } from "@holdfast/engine";
+import type { FoldSettings, Placement, Tables } from "@holdfast/engine";
 import type { HandlerEndpoint, EndpointManifest } from "@holdfast/protocol";
 import type { CheckpointStore, PartitionLog } from "@holdfast/storage";
 
@@ -27,6 +27,8 @@ export type EngineOptions = {
   readonly log: PartitionLog;
   readonly store: CheckpointStore;
   readonly settings?: FoldSettings;
+  /** Makes the engine one partition of several. Default: it is the only one. */
+  readonly placement?: Placement | undefined;
   readonly limits?: Partial<EngineLimits>;
   readonly checkpoints?: Partial<CheckpointThresholds>;
   /** The in-process handler endpoints, keyed by a name that is stable across restarts. */

@@ -5,6 +5,7 @@ import { dirname } from "node:path";
 import {
   IN_PROCESS_SCHEME,
   defaultFoldSettings,
+  isConfigurationRecord,
   type AwaitingSet,
   type DeploymentRow,
   type DocumentChange,
@@ -46,6 +47,7 @@ import { sample, type Sample } from "../metrics/sample.ts";
 import type { Urgency } from "../partition/batcher.ts";
 import { defaultCheckpointThresholds } from "../partition/checkpointer.ts";
 import { type InvocationAddress, InvocationIds } from "../partition/invocation-ids.ts";
+import type { PartitionLinks } from "../partition/partition-links.ts";
 import { PartitionProcessor, type Recovery } from "../partition/processor.ts";
 import { Retention } from "../partition/retention.ts";
 import type { StreamListener } from "../partition/stream-watchers.ts";
@@ -54,8 +56,10 @@ import { recordsOfTimers } from "../schedules/ticks.ts";
 import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
 import { CheckedRelease } from "./checked-release.ts";
 import type { Code, EngineAccess, EngineHealth } from "./engine-access.ts";
+import { healthOf } from "./engine-health.ts";
 import { defaultEngineLimits, type EngineLimits } from "./engine-limits.ts";
 import type { EngineOptions, EngineOutside } from "./engine-options.ts";
+import { openLinks, requirePlacement, whenConfigured } from "./engine-partitions.ts";
 import { tracerOf } from "./engine-tracer.ts";
 import {
   measureDeployments,
@@ -64,6 +68,7 @@ import {
   measureSchedules,
   measureWaiting,
 } from "./measure.ts";
+import type { PartitionCalls } from "./partition-calls.ts";
 import { SpareTime } from "./spare-time.ts";
 
 export const RETENTION_INTERVAL_MS = 5_000;
@@ -95,6 +100,9 @@ export class Engine implements EngineAccess {
   readonly #restateSigner: IdentitySigner | undefined;
   /** The transports by deployment ID, created on first use. */
   readonly #wires = new Map<string, { readonly address: string; readonly wire: Wire }>();
+  /** Set once the engine has started, if it is one partition of several. */
+  links: PartitionLinks | undefined;
+  partitions: PartitionCalls | undefined;
 
   private constructor(options: EngineOptions, limits: EngineLimits, processor: PartitionProcessor) {
     this.#options = options;
@@ -179,6 +187,7 @@ export class Engine implements EngineAccess {
       onWarning: options.onWarning,
     });
     options.idSecret?.requireFor(processor.tables);
+    requirePlacement(processor.tables, options.placement);
     options.onRecovered?.(processor.tables);
     return new Engine(options, limits, processor);
   }
@@ -199,6 +208,9 @@ export class Engine implements EngineAccess {
   async start(wasCrash: boolean = this.#options.wasCrash === true): Promise<void> {
     this.#processor.takeOver();
     try {
+      const { placement } = this.#options;
+      requirePlacement(this.tables, placement);
+      if (placement !== undefined) this.links = await openLinks(this.#processor, this.#ids, placement);
       for (const note of [this.#options.idSecret?.noteFor(this.tables), this.checkedRelease.changeAtStart()])
         if (note !== undefined) await this.#processor.propose({ kind: "keep-documents" }, [note]);
       // Register before the processor starts, so that no attempt runs with the previous process's manifest.
@@ -242,7 +254,10 @@ export class Engine implements EngineAccess {
 
   propose(body: RecordBody, documents?: readonly DocumentChange[]): Promise<Outcome> {
     if (body.kind === "pause") this.#beforePause(body.id);
-    const outcome = this.#processor.propose(body, documents);
+    const { links } = this;
+    let outcome = this.#processor.propose(body, documents);
+    if (links !== undefined && isConfigurationRecord(body))
+      outcome = outcome.then((own) => whenConfigured(links, own));
     return this.#tracer === undefined ? outcome : this.#tracer.proposing(body, outcome);
   }
 
@@ -402,43 +417,7 @@ export class Engine implements EngineAccess {
   }
 
   health(): EngineHealth {
-    const { failure, isFull, isSlow, logTrouble, checkpointFailure, refusal } = this.#processor;
-    const slow =
-      logTrouble === undefined
-        ? "The disk or the shared log is slow"
-        : `The shared log is not accepting writes (${logTrouble})`;
-    const unreachable: string[] = [];
-    const deploymentRefusals = new Map<string, string>();
-    for (const [id, { wire }] of this.#wires) {
-      if (wire.isReachable) continue;
-      unreachable.push(id);
-      if (wire.refusal !== undefined) deploymentRefusals.set(id, wire.refusal);
-    }
-    const trouble = isFull
-      ? "The disk or the shared log is full, or the process has too many open files: new work is rejected"
-      : isSlow
-        ? `${slow}: recent writes have been pending for several seconds`
-        : checkpointFailure !== undefined
-          ? `The checkpoint could not be written and will be retried: ${checkpointFailure}`
-          : undefined;
-    const status = failure !== undefined ? "failed" : trouble !== undefined ? "degraded" : "ok";
-    const reason = failure?.message ?? trouble;
-    const why = refusal?.details["reason"];
-    return {
-      status,
-      ...(reason === undefined ? {} : { reason }),
-      ...(refusal === undefined ? {} : { refusal: typeof why === "string" ? why : refusal.message }),
-      durablePosition: this.#processor.durablePosition,
-      appliedPosition: this.#processor.appliedPosition,
-      checkpointPosition: this.#processor.checkpointPosition,
-      runningAttempts: this.#invoker.runningCount,
-      waitingAttempts: this.#invoker.waitingCount,
-      stopped: this.#processor.meters.count("paused") + this.#processor.meters.count("backing-off"),
-      waitingCallers: this.#processor.waitingCallers,
-      deploymentsUnreachable: unreachable,
-      deploymentRefusals,
-      clockAheadMs: this.#processor.clock.aheadOfWall,
-    };
+    return healthOf(this.#processor, this.#invoker, this.#wires);
   }
 
   /**
@@ -555,6 +534,7 @@ export class Engine implements EngineAccess {
    * the process crashes without calling this.
    */
   async close(): Promise<void> {
+    this.links?.close();
     this.#retention.close();
     this.bodies.close();
     const { drainMs = 0 } = this.#options;
@@ -576,6 +556,7 @@ export class Engine implements EngineAccess {
 
   /** Stops immediately, as if the process had crashed. Recovery tests use this to simulate a crash. */
   abandon(): void {
+    this.links?.close();
     this.#retention.close();
     this.bodies.close();
     this.#invoker.close();

@@ -287,6 +287,11 @@ function operationWait(operation: OpenOperation, now: number): Wait {
         sentence: `waiting for the result of ${detail}${attached} ${long}`,
       };
     }
+    case "remote":
+      return {
+        info: { kind: "call", detail: "a reply from another partition", since },
+        sentence: `waiting for a reply from another partition ${long}`,
+      };
     case "promise":
       return {
         info: { kind: "promise", detail: `the promise "${detail}"`, since, name: detail },

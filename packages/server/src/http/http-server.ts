@@ -14,6 +14,7 @@ import type { RequestMeter } from "../metrics/request-meter.ts";
 import type { HttpHandler, HttpRequest, HttpResponse } from "./exchange.ts";
 import { watchHalfClosed } from "./half-closed.ts";
 import { Http2Front, isHttp2 } from "./http2-front.ts";
+import { OpenSockets } from "./open-sockets.ts";
 import { PlainConnection } from "./plain-connection.ts";
 import type { ReceiveBudget } from "./receive-budget.ts";
 import { refusedConnections } from "./refused-connections.ts";
@@ -64,6 +65,7 @@ export class HttpServer {
   readonly #options: HttpServerOptions;
   /** Connections over the limit, which only get an error response. */
   readonly #refused = new WeakSet<Socket>();
+  readonly #adopted = new OpenSockets();
   readonly #plain = new Set<PlainConnection>();
   readonly #http2: Http2Front | undefined;
   readonly #tls: TlsFront | undefined;
@@ -160,6 +162,26 @@ export class HttpServer {
     return server;
   }
 
+  /** Creates a server for a port that another process listens on. Pass its connections to `adopt`. */
+  static adopting(options: HttpServerOptions): HttpServer {
+    const server = new HttpServer(options);
+    // Node starts to enforce its timeouts on this event.
+    server.#server.emit("listening");
+    return server;
+  }
+
+  adopt(socket: Socket): void {
+    if (this.#adopted.size >= this.#server.maxConnections) {
+      socket.destroy();
+      return;
+    }
+    this.#adopted.add(socket);
+    // Set the options that Node's server gives its own connections.
+    socket.allowHalfOpen = true;
+    socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_MS);
+    this.#server.emit("connection", socket);
+  }
+
   /** The number of open connections, and their limit. */
   get use(): { readonly source: ErrorSource; readonly connections: number; readonly connectionsMax: number } {
     const { source, connectionsMax } = this.#options;
@@ -167,14 +189,12 @@ export class HttpServer {
   }
 
   get port(): number {
-    return (this.#server.address() as AddressInfo).port;
+    return (this.#server.address() as AddressInfo | null)?.port ?? this.#options.port;
   }
 
   /** URL for clients on this machine. */
   get url(): string {
-    const { host, tls } = this.#options;
-    const name = host === "0.0.0.0" || host === "::" ? "localhost" : host.includes(":") ? `[${host}]` : host;
-    return `${tls === undefined ? "http" : "https"}://${name}:${this.port}`;
+    return urlOf(this.#options.host, this.port, this.#options.tls !== undefined);
   }
 
   /** Stops accepting requests, waits up to `graceMs` for the requests in flight, and then closes all connections. */
@@ -193,8 +213,9 @@ export class HttpServer {
       this.#http2?.destroy();
       for (const connection of this.#plain) connection.destroy();
       this.#tls?.destroy();
+      this.#adopted.destroy();
     }, graceMs);
-    await closed;
+    await Promise.all([closed, this.#adopted.whenClosed()]);
     // Node's server reports that it has closed before its last sockets have closed.
     for (const connection of this.#plain) connection.destroy();
     clearTimeout(timer);
@@ -318,6 +339,11 @@ export class HttpServer {
       sendError(res, error, source, onDefect);
     }
   }
+}
+
+export function urlOf(host: string, port: number, usesTls: boolean): string {
+  const name = host === "0.0.0.0" || host === "::" ? "localhost" : host.includes(":") ? `[${host}]` : host;
+  return `${usesTls ? "https" : "http"}://${name}:${port}`;
 }
 
 function tooManyConnections({ connectionsMax, source }: HttpServerOptions): HoldfastError {

@@ -44,6 +44,7 @@ import {
 } from "./deliveries.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
 import { refusalOf, sendResult } from "./outcome.ts";
+import { forwardCall } from "./partition-routing.ts";
 import { checkRule, outputTypeOf, type OutputType } from "./restate-rules.ts";
 import { flowOfRequest, requireQueueing } from "./scopes.ts";
 import type { StreamReaders } from "./stream-readers.ts";
@@ -89,6 +90,7 @@ export function handleCall(
     ? undefined
     : idempotencyKeyOf(req, address, settings.idempotencyKeyBytesMax);
   const startAt = query === "" ? 0 : startOf(query, mode, engine.now());
+  if (!isDelivery && forwardCall({ context, req, res }, address, { idempotencyKey })) return;
   if (mode === "call") context.waiting.requirePlace();
   const refuse = (error: unknown): void => {
     sendError(res, error, "ingress", context.onDefect);
@@ -117,6 +119,8 @@ export function handleCall(
     // A delivery has no principal, so that a token cannot change which deliveries are duplicates.
     const caller = delivery === undefined ? context : { ...context, principal: undefined };
     const target = delivery === undefined ? address : { ...address, key: delivery.key };
+    if (delivery !== undefined && forwardCall({ context, req, res, body }, target, { ...request, delivery }))
+      return;
     return andThen(prepareCall(caller, req, target, request), (prepared) => {
       const record = invokeRecord(caller, req, target, request, prepared);
       propose(delivery === undefined ? record : joinRedelivery(engine.tables, record));
@@ -190,6 +194,7 @@ export function invokeRecord(
   const isRun = handler.kind === "run";
   if (digest !== undefined) cacheDigest(input, digest);
   const queue = req.headers[IngressHeader.queue];
+  const queued = typeof queue === "string" ? requireQueueing(readQueueText(queue)) : undefined;
   const record: InvokeRecord = {
     kind: "invoke",
     id: context.engine.invocationIdFor({
@@ -200,6 +205,7 @@ export function invokeRecord(
       principal,
       scope: flow.scope,
       isRun,
+      queueing: queued?.extras?.queueing,
       request: req.forwarded?.requestId,
     }),
     target,
@@ -215,7 +221,7 @@ export function invokeRecord(
     startAt,
     source: { kind: "ingress", id: principal ?? "" },
   };
-  return typeof queue === "string" ? { ...record, ...requireQueueing(readQueueText(queue)) } : record;
+  return queued === undefined ? record : { ...record, ...queued };
 }
 
 function call(

@@ -84,6 +84,7 @@ export async function verifyDelivery(
   { headers, forwarded }: Pick<HttpRequest, "headers" | "forwarded">,
   body: Uint8Array,
 ): Promise<Delivery> {
+  if (forwarded?.delivery !== undefined) return forwarded.delivery;
   const request = { service, handler: handler.name, key, headers: deliveryHeaders(headers), body };
   const verification = await engine.verifications.run(request);
   if (!verification.ok) throw new HoldfastError("signature-invalid", { reason: verification.reason });

@@ -1,3 +1,4 @@
+import type { HttpHandler } from "../http/exchange.ts";
 import type { ReceiveBudget } from "../http/receive-budget.ts";
 import type { Admission } from "./admission.ts";
 import type { Authenticate } from "./auth/authenticator.ts";
@@ -28,6 +29,8 @@ export type IngressSettings = {
   readonly isBackend?: (principal: string) => boolean;
   /** Serves the readers of streams. Pass it to set their limit, and to close them at shutdown. */
   readonly streamReaders?: StreamReaders;
+  /** The handlers that forward a request to each partition, if there are several. */
+  readonly partitions?: readonly HttpHandler[] | undefined;
 };
 
 /** The default limits on the contents of one call. */

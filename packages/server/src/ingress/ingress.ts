@@ -63,6 +63,8 @@ export function createIngress(
       catchErrors(() => {
         // The routes of streams verify a stream token themselves.
         if (authenticate === undefined || streamTokenOf(req) !== undefined) return route(context, req, res);
+        const known = req.forwarded?.principal;
+        if (known !== undefined) return route({ ...context, principal: known }, req, res);
         const exempt = exemptAddress(engine.tables, req);
         if (exempt !== undefined) return handleCall(context, req, res, exempt, exempt.query);
         // Authenticate before routing, so that an unauthenticated caller does not learn which handlers exist.

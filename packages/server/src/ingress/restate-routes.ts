@@ -13,6 +13,7 @@ import { attach, output, status } from "./attach.ts";
 import { completeAwakeable, requireAwakeable } from "./awakeables.ts";
 import { handleCall, hidesPrivate, type IngressContext } from "./call.ts";
 import { handleEvents } from "./event-routes.ts";
+import { forwardById, forwardByKey } from "./partition-routing.ts";
 import { peekPromise, requirePromise, settlePromise, type PromiseContext, type Verb } from "./promises.ts";
 import { requireFlow } from "./scopes.ts";
 import { handleStream } from "./stream-routes.ts";
@@ -118,13 +119,15 @@ function handleResult(
   const { context, req, res } = exchange;
   if (path.length === 2 && area !== "lookup") {
     requireMethod(req, "GET");
-    ANSWERS[area](context, res, soughtById(path[1] ?? ""));
+    const sought = soughtById(path[1] ?? "");
+    if (!forwardById(exchange, sought.id)) ANSWERS[area](context, res, sought);
     return;
   }
   if (path.length !== 1) throw notFound(path);
   requireMethod(req, "POST");
-  withJson(exchange, (value) => {
+  withJson(exchange, (value, body) => {
     const sought = soughtByJson(context, value);
+    if (forwardById({ ...exchange, body }, sought.id)) return;
     if (area !== "lookup") {
       ANSWERS[area](context, res, sought);
       return;
@@ -172,17 +175,20 @@ function handleInvocation(exchange: Exchange, path: readonly string[]): void {
  * Handles a path whose last segment is the operation. The operation is checked before the method, so that an unknown path is
  * reported as not found regardless of the method.
  */
-function handleNamed({ context, req, res }: Exchange, path: readonly string[], find: () => Sought): void {
+function handleNamed(exchange: Exchange, path: readonly string[], find: () => Sought): void {
+  const { context, req, res } = exchange;
   const verb = path.at(-1);
   if (verb !== "attach" && verb !== "output" && verb !== "status") throw notFound(path);
   requireMethod(req, "GET");
-  ANSWERS[verb](context, res, find());
+  const sought = find();
+  if (!forwardById(exchange, sought.id)) ANSWERS[verb](context, res, sought);
 }
 
 function handleAwakeable(exchange: Exchange, text: string, verb: Verb): void {
   const { context, req, res } = exchange;
   requireMethod(req, "POST");
   const id = requireAwakeable(text);
+  if (forwardById(exchange, id.invocationId)) return;
   withBody(exchange, (body) =>
     completeAwakeable({ ...context, source: "ingress" }, req, res, { text, id, verb }, body),
   );
@@ -195,6 +201,7 @@ function handlePromise(exchange: Exchange, path: readonly string[]): void {
   if (path.length < 4 || path.length > 5) throw notFound(path);
   const context: PromiseContext = { ...exchange.context, source: "ingress" };
   const address = { service, key, name, ...exchange.flow };
+  if (forwardByKey(exchange, address)) return;
   const access = hidesPrivate(exchange.context) ? "hides-private" : "public";
   if (verb === undefined) {
     requireMethod(req, "GET");
@@ -225,11 +232,11 @@ function handleHealth(context: IngressContext, res: HttpResponse): void {
   sendJson(res, 200, response);
 }
 
-function withJson(exchange: Exchange, then: (value: unknown) => void): void {
+function withJson(exchange: Exchange, then: (value: unknown, body: Uint8Array) => void): void {
   const contentType = exchange.req.headers["content-type"] ?? "application/json";
   withBody(exchange, (body) =>
     andThen(exchange.context.engine.bodies.runOrReject("inspectJson", body, contentType), (inspection) =>
-      then(parseInspected(body, inspection)),
+      then(parseInspected(body, inspection), body),
     ),
   );
 }

@@ -25,7 +25,7 @@ export function childIdOf(
       if (target.kind === "invocation") return target.id;
       // The state machine looks up a workflow's run itself.
       if (target.kind === "workflow") return "";
-      return ids.forInvocation({ ...target, isRun: false });
+      return ids.forInvocation({ ...target, isRun: false }, tables);
     }
     case MessageType.EmitEvent:
       return JSON.stringify(

@@ -2,7 +2,7 @@
 
 import { createHmac, hash, randomFillSync } from "node:crypto";
 
-import { reservationOf, type Tables } from "@holdfast/engine";
+import { moveIntoPartition, placeOf, placeOfCall, reservationOf, type Tables } from "@holdfast/engine";
 import {
   deterministicUuid,
   formatDeploymentId,
@@ -12,6 +12,7 @@ import {
   PARTITION_KEY_BYTES,
   partitionKeyOf,
   rawInvocationIdOf,
+  type Queueing,
 } from "@holdfast/protocol";
 
 const UUID_RANDOM_BYTES = 10;
@@ -29,6 +30,7 @@ export type InvocationAddress = {
   readonly principal?: string | undefined;
   readonly scope?: string | undefined;
   readonly isRun: boolean;
+  readonly queueing?: Queueing | undefined;
   /** Identifies a request that may be repeated. A repeated request gets the same id. */
   readonly request?: string | undefined;
 };
@@ -81,26 +83,37 @@ export class InvocationIds {
   forInvocation(address: InvocationAddress, tables?: Tables): string {
     const { service, key, handler, idempotencyKey, principal, scope, isRun } = address;
     const within = scope === undefined ? [] : [scope];
+    const place = tables === undefined ? placeOf(undefined, address) : placeOfCall(tables, address);
+    const partitionKey = this.#partitionKey(place, address.request, tables);
     if (isRun && tables !== undefined) {
       const reserved = reservationOf(
         tables,
         scope === undefined ? { service, key } : { service, key, scope },
       );
       if (reserved !== undefined)
-        return this.#derived(scope ?? key, ["wf", ...within, service, key, reserved]);
+        return this.#derived(partitionKey, ["wf", ...within, service, key, reserved]);
     }
     if (idempotencyKey !== undefined && !isRun) {
       // Escape the principal, because the parts are joined with commas and a comma in its name would be ambiguous.
       const owner = principal === undefined ? ["ik"] : ["pik", encodeURIComponent(principal)];
       const named = key === "" ? [service, handler] : [service, key, handler];
-      const place = scope ?? (key === "" ? `${service},${idempotencyKey}` : key);
-      return this.#derived(place, [...owner, ...within, ...named, idempotencyKey]);
+      return this.#derived(partitionKey, [...owner, ...within, ...named, idempotencyKey]);
     }
     const { request } = address;
-    if (request !== undefined) return this.#derived(scope ?? (key || request), ["request", request]);
-    const place = scope ?? key;
-    const partitionKey = place === "" ? this.#partitionKeyOfNow() : partitionKeyOf(place);
+    if (request !== undefined) return this.#derived(partitionKey, ["request", request]);
     return formatInvocationId(newRawInvocationId(partitionKey, this.#now(), this.#random(UUID_RANDOM_BYTES)));
+  }
+
+  /** A call without a place stays in this partition. */
+  #partitionKey(
+    place: string | undefined,
+    request: string | undefined,
+    tables: Tables | undefined,
+  ): Uint8Array {
+    if (place !== undefined) return partitionKeyOf(place);
+    const key = request === undefined ? this.#partitionKeyOfNow() : partitionKeyOf(request);
+    const placement = tables?.partitions.placement;
+    return placement === undefined ? key : moveIntoPartition(placement, key);
   }
 
   /**
@@ -117,20 +130,18 @@ export class InvocationIds {
     return key;
   }
 
-  #derived(partitionText: string, parts: string[]): string {
+  #derived(partitionKey: Uint8Array, parts: string[]): string {
     const former = this.#former;
     if (former !== undefined) {
-      const id = derive(partitionText, parts, digestWith(former.secret));
+      const id = derive(partitionKey, parts, digestWith(former.secret));
       if (former.exists(id)) return id;
     }
-    return derive(partitionText, parts, this.#digest);
+    return derive(partitionKey, parts, this.#digest);
   }
 }
 
-function derive(partitionText: string, parts: string[], digest: Digest): string {
-  return formatInvocationId(
-    rawInvocationIdOf(partitionKeyOf(partitionText), deterministicUuid(parts, digest)),
-  );
+function derive(partitionKey: Uint8Array, parts: string[], digest: Digest): string {
+  return formatInvocationId(rawInvocationIdOf(partitionKey, deterministicUuid(parts, digest)));
 }
 
 function digestWith(secret: string): Digest {

@@ -19,6 +19,7 @@ import {
   type LogRecord,
   type Outcome,
   type RecordBody,
+  type SendMessagesEffect,
 } from "@holdfast/engine";
 import { HoldfastError, type Result } from "@holdfast/protocol";
 import { rowSource, type CheckpointStore, type LogBatch, type PartitionLog } from "@holdfast/storage";
@@ -94,6 +95,7 @@ export class PartitionProcessor {
   readonly #timers: TimerService;
   readonly #held: HeldProposals;
   readonly streams: StreamWatchers = new StreamWatchers();
+  onMessages: ((effects: readonly SendMessagesEffect[]) => void) | undefined;
   readonly #completions: Completions;
   #everyCompletion: ((id: string, result: Result) => void) | undefined;
   /** The engine's own waits for durability. They have no time limit. */
@@ -428,8 +430,9 @@ export class PartitionProcessor {
     let completed = 0;
     for (const effect of batch.effects) {
       if (effect.kind === "completed") completed += 1;
-      else this.#perform(effect);
+      else if (effect.kind !== "send-messages") this.#perform(effect);
     }
+    this.onMessages?.(batch.effects.filter((effect) => effect.kind === "send-messages"));
     if (completed + batch.proposers.length > 0) this.#attempts?.send();
     if (completed > 0) this.#announceAll(batch);
     for (let i = 0; i < batch.proposers.length; i++) {
@@ -443,7 +446,7 @@ export class PartitionProcessor {
     for (const effect of effects) if (effect.kind === "completed") this.#announce(effect.id, effect.result);
   }
 
-  #perform(effect: Exclude<Effect, { readonly kind: "completed" }>): void {
+  #perform(effect: Exclude<Effect, { readonly kind: "completed" | "send-messages" }>): void {
     switch (effect.kind) {
       case "set-timer":
         this.#timers.set(effect.key);

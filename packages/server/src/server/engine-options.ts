@@ -36,6 +36,7 @@ export function engineOptions(
     bodyQueueBytesMax: values["ingress.receivingBytesMax"],
     ...parts,
     settings: foldSettings(values),
+    placement: options.partition?.peers.placement,
     limits: {
       batchBytesMax: values["batch.bytesMax"],
       pendingBytesMax: values["batch.pendingBytesMax"],

@@ -1,8 +1,11 @@
 /** The server's listening ports. They open before the data is loaded and stay open until the last request is answered. */
 
+import type { Socket } from "node:net";
+
 import { STREAMED_PATHS } from "../admin/admin.ts";
+import type { PartitionPeers } from "../cluster/partition-peers.ts";
 import type { EngineHealth } from "../engine/engine-access.ts";
-import { HttpServer } from "../http/http-server.ts";
+import { HttpServer, type HttpServerOptions } from "../http/http-server.ts";
 import { ReceiveBudget } from "../http/receive-budget.ts";
 import { Reception, type ServerState } from "../http/reception.ts";
 import { RequestMeter } from "../metrics/request-meter.ts";
@@ -25,20 +28,26 @@ export class Listeners implements ServerState {
   readonly #onDefect: (error: unknown) => void;
   readonly #closing = new AbortController();
   readonly #open = new Map<Source, Listener>();
+  readonly #peers: PartitionPeers | undefined;
 
-  private constructor(values: Config, onDefect: (error: unknown) => void) {
+  private constructor(values: Config, onDefect: (error: unknown) => void, peers: PartitionPeers | undefined) {
+    this.#peers = peers;
     this.#onDefect = onDefect;
     this.budget = new ReceiveBudget(values["ingress.receivingBytesMax"], "ingress.receivingBytesMax");
   }
 
-  /** Opens the ports. Requests wait until a handler is installed in their port's `Reception`. */
+  /**
+   * Opens the ports. Requests wait until a handler is installed in their port's `Reception`. With `peers`, the supervisor
+   * owns the ports, and the connections arrive through `adopt`.
+   */
   static async open(
     values: Config,
     tls: ListenerTls,
     onDefect: (error: unknown) => void,
     sources: readonly Source[] = ["ingress", "admin"],
+    peers?: PartitionPeers,
   ): Promise<Listeners> {
-    const listeners = new Listeners(values, onDefect);
+    const listeners = new Listeners(values, onDefect, peers);
     try {
       for (const source of sources) listeners.#open.set(source, await listeners.#listen(source, values, tls));
     } catch (error) {
@@ -46,6 +55,12 @@ export class Listeners implements ServerState {
       throw error;
     }
     return listeners;
+  }
+
+  adopt(source: Source, socket: Socket): void {
+    const listener = this.#open.get(source);
+    if (listener === undefined) socket.destroy();
+    else listener.server.adopt(socket);
   }
 
   /** Aborts when the ports start to close. */
@@ -83,12 +98,17 @@ export class Listeners implements ServerState {
 
   whyNotReady(): string | undefined {
     if (this.closing.aborted) return "it is shutting down";
-    return this.engine === undefined ? "it is loading its data" : this.engine.health().refusal;
+    if (this.engine === undefined) return "it is loading its data";
+    const [leaderless] = this.#peers?.leaderless ?? [];
+    return (
+      this.engine.health().refusal ??
+      (leaderless === undefined ? undefined : `partition ${leaderless} is unavailable`)
+    );
   }
 
   async #listen(source: Source, values: Config, tls: ListenerTls): Promise<Listener> {
     const reception = new Reception(source, this, this.#onDefect);
-    const server = await HttpServer.listen({
+    const options: HttpServerOptions = {
       handler: reception.handle,
       source,
       host: values[`${source}.host`],
@@ -106,7 +126,9 @@ export class Listeners implements ServerState {
       requestTimeoutMs: values["ingress.requestTimeout"],
       idleTimeoutMs: values["ingress.idleTimeout"],
       onDefect: this.#onDefect,
-    });
+    };
+    const server =
+      this.#peers === undefined ? await HttpServer.listen(options) : HttpServer.adopting(options);
     return { server, reception };
   }
 

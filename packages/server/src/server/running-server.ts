@@ -10,6 +10,7 @@ import type { LogLine } from "../logging/log-line.ts";
 import type { ServerLog } from "../logging/server-log.ts";
 import type { LoadedConfig } from "./config.ts";
 import { logStopped, logStopping } from "./log-events.ts";
+import type { PartitionHost } from "./partition-host.ts";
 
 export type ServerOptions = {
   readonly config: LoadedConfig;
@@ -20,6 +21,8 @@ export type ServerOptions = {
    * in place. If the current code is incompatible with such an invocation, the invocation waits for compatible code.
    */
   readonly hadOtherCode?: HadOtherCode;
+  /** Set in the processes that a supervisor starts. @internal */
+  readonly partition?: PartitionHost;
   /** Called after the engine's failure has been logged. The default is to exit with status 70. */
   readonly onFailed?: (reason: Error) => void;
   /**

@@ -15,6 +15,7 @@ import { VersionWatch } from "../admin/versions/version-watch.ts";
 import { Alerts } from "../alerts/alerts.ts";
 import { readReceivers } from "../alerts/receivers.ts";
 import { systemClock } from "../base/clock.ts";
+import type { PartitionPeers } from "../cluster/partition-peers.ts";
 import type { Engine } from "../engine/engine.ts";
 import { EngineHistory } from "../history/engine-history.ts";
 import { allowedHosts, isLoopbackAddress, type AccessRules } from "../http/access.ts";
@@ -50,6 +51,8 @@ export type ServedParts = {
   readonly log: ServerLog;
   readonly authenticate: Authenticate | undefined;
   readonly processMeter: ProcessMeter;
+  /** Set if the engine is one partition of several. */
+  readonly peers?: PartitionPeers | undefined;
 } & Pick<AdminSettings, "cluster">;
 
 type OperatedParts = Omit<ServedParts, "authenticate"> & {
@@ -67,7 +70,9 @@ export async function serveEngine(
   parts: ServedParts,
   opened: AsyncDisposableStack,
 ): Promise<Handlers> {
-  const { config, listeners, log, authenticate } = parts;
+  const { config, listeners, log, authenticate, peers } = parts;
+  if (peers !== undefined && engine.links !== undefined)
+    engine.partitions = opened.use(peers.lead(engine.links, log.defect)).calls;
   const versions = new VersionWatch(engine, {
     listedBy: "holdfast deployments unserved",
     onDefect: log.defect,
@@ -105,6 +110,7 @@ export async function serveEngine(
       admission,
       streamReaders,
       isBackend: backendsOf(config.values),
+      partitions: forwardersOf(parts, "ingress"),
     },
     log.defect,
   );
@@ -182,6 +188,22 @@ export async function serveOperators(
     },
     log.defect,
   );
+}
+
+/** Returns the handlers that forward a request to each partition, or undefined if there is only one. */
+function forwardersOf(
+  { peers, config: { values }, listeners: { closing, budget }, log }: Omit<ServedParts, "authenticate">,
+  source: keyof Handlers,
+): readonly HttpHandler[] | undefined {
+  const name = `${source}.bodyBytesMax` as const;
+  const limit = { bytesMax: values[name], name, budget };
+  return peers?.forwarders({
+    source,
+    rules: accessRules(values)[source],
+    closing,
+    limit,
+    onDefect: log.defect,
+  });
 }
 
 function metersOf({

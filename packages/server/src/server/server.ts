@@ -24,6 +24,7 @@ import { engineOptions } from "./engine-options.ts";
 import { Listeners } from "./listeners.ts";
 import { logStarted } from "./log-events.ts";
 import { requireSafeNode } from "./node-version.ts";
+import { servePeers } from "./partition-host.ts";
 import { closeServer, type Prepared, type RunningServer, type ServerOptions } from "./running-server.ts";
 import { adminHosts, serveEngine } from "./served-engine.ts";
 import { openTls } from "./tls-settings.ts";
@@ -35,6 +36,10 @@ import { spanExporterOf } from "./tracing-settings.ts";
  */
 export async function startServer(options: ServerOptions): Promise<RunningServer> {
   const { "log.url": log, "outbox.url": url, "outbox.table": table } = options.config.values;
+  if (options.config.values["partitions.count"] > 1 && options.partition === undefined) {
+    const message = "Only holdfast serve can run several partitions";
+    throw new HoldfastError("config-invalid", {}, { message, hint: "Remove partitions.count." });
+  }
   // Check the outbox address at startup. Otherwise a follower would notice an invalid address only when it becomes the
   // leader.
   if (url !== "") await checkOutbox({ url, table });
@@ -60,9 +65,11 @@ async function startAlone(options: ServerOptions): Promise<RunningServer> {
   });
   opened.defer(() => directory.close());
   for (const warning of probeDisk({ dir: values.data }).warnings) log.warn(warning);
-  const listeners = await Listeners.open(values, tls, log.defect);
+  const { partition } = options;
+  const listeners = await Listeners.open(values, tls, log.defect, undefined, partition?.peers);
   const { ingress, admin } = listeners;
   opened.defer(() => listeners.close(0));
+  partition?.onListening(listeners);
   const { store, wasCrash } = directory;
   const engine = await Engine.open(
     engineOptions(options, {
@@ -82,9 +89,11 @@ async function startAlone(options: ServerOptions): Promise<RunningServer> {
   const processMeter = opened.adopt(new ProcessMeter(), (part) => part.close());
   const handlers = await serveEngine(
     engine,
-    { config, store, listeners, tls, log, authenticate, processMeter },
+    { config, store, listeners, tls, log, authenticate, processMeter, peers: partition?.peers },
     opened,
   );
+  if (partition !== undefined)
+    opened.adopt(await servePeers(partition, handlers, log.defect), (part) => part.close());
   ingress.reception.open(handlers.ingress);
   admin.reception.open(handlers.admin);
   // Close the listeners before the engine, so that in-flight requests get a response.
@@ -109,21 +118,23 @@ async function startAlone(options: ServerOptions): Promise<RunningServer> {
 }
 
 /** Runs every check that is possible before anything is opened. */
-function prepare(options: ServerOptions): Prepared {
+export function prepare(options: ServerOptions): Prepared {
   const { config, warning } = fitConnections(options.config, openFilesMax());
   const { values } = config;
   requireSafeNode(process.versions.node);
   const log = new ServerLog(values["logging.level"] as LogLevel, sinkOf(options));
   readAdminTokens(values["admin.tokens"]);
-  checkOpenAdmin(values, log.warn);
-  for (const text of config.warnings) log.warn(text);
-  if (warning !== undefined) log.warn(warning);
+  // The supervisor of a partition has logged the warnings about the settings.
+  const warn = options.partition === undefined ? log.warn : (): void => undefined;
+  checkOpenAdmin(values, warn);
+  for (const text of config.warnings) warn(text);
+  if (warning !== undefined) warn(warning);
   const authenticate = authenticationOf(values, systemClock, log.warn);
-  if (authenticate === undefined) warnOfOpenIngress(values, log.warn);
+  if (authenticate === undefined) warnOfOpenIngress(values, warn);
   return { config, log, authenticate };
 }
 
-function sinkOf({ onLog, onWarning, config }: ServerOptions): (line: LogLine) => void {
+export function sinkOf({ onLog, onWarning, config }: ServerOptions): (line: LogLine) => void {
   if (onLog !== undefined) return onLog;
   if (onWarning === undefined) return logTo(standardError, config.values["logging.format"]);
   return ({ level, message }) => {

@@ -4,7 +4,7 @@
  * same defaults, so the defaults of engine settings are imported from the engine.
  */
 
-import { defaultFoldSettings as fold } from "@holdfast/engine";
+import { defaultFoldSettings as fold, PARTITIONS_MAX } from "@holdfast/engine";
 import { STREAM_BYTES_MAX, STREAM_RETENTION_MS_MIN, DAY, MINUTE, SECOND } from "@holdfast/protocol";
 import { SEGMENT_BYTES_DEFAULT } from "@holdfast/storage/internals";
 
@@ -349,6 +349,14 @@ export const settings = {
     100,
   ),
 
+  "partitions.count": {
+    ...count(
+      1,
+      "Number of partitions, each of which runs in its own process. Existing data keeps its number",
+    ),
+    max: PARTITIONS_MAX,
+  },
+  "partitions.pinned": list([], "Services whose calls all run in one partition, unless they have a scope"),
   "cluster.name": text(
     "",
     "Name of this server among the servers with the same log.url. If empty, the host name is used",

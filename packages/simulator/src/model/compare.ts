@@ -161,6 +161,7 @@ function effectText(effect: Effect): string | undefined {
     case "clear-timer":
     case "deployments-changed":
     case "stream-written":
+    case "send-messages":
       return undefined;
   }
 }

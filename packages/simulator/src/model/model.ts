@@ -102,6 +102,9 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
       return;
     case "emit-event":
       return emit(state, body.event, body.recipients);
+    case "receive":
+    case "set-placement":
+      throw new Error("The model covers only one partition");
     case "restart-slice":
       throw new Error("The model covers only restarts that fit into one slice");
     default:

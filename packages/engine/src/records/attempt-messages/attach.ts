@@ -5,9 +5,12 @@ import {
   type Failure,
   type GetInvocationOutputCommand,
   type InvocationTarget,
+  type Result,
 } from "@holdfast/protocol";
 
 import { isFifthEdition } from "../../limits.ts";
+import { placeOf } from "../../placement.ts";
+import type { Invocation } from "../../rows.ts";
 import { findDeadlock } from "../../rules/deadlock.ts";
 import type { Refusal } from "../../rules/fold.ts";
 import { answer } from "../../rules/journal.ts";
@@ -15,6 +18,7 @@ import { runOf } from "../../rules/promises.ts";
 import { addWaiter } from "../../rules/waiters.ts";
 import { takeId } from "./call.ts";
 import type { CommandContext } from "./context.ts";
+import { sendRequest } from "./remote.ts";
 import { openOperation, refuseReusedId } from "./steps.ts";
 
 const NOT_FOUND: Failure = {
@@ -34,6 +38,29 @@ function idOf(context: CommandContext, target: InvocationTarget): string {
   return runOf(tables, target)?.id ?? proposed;
 }
 
+/** Sends the command to the partition of its target. Returns false if that is this partition. */
+function forward(
+  context: CommandContext,
+  kind: "attach" | "output",
+  { target, completionId }: AttachInvocationCommand | GetInvocationOutputCommand,
+  id: string,
+): boolean {
+  const { partitions } = context.fold.tables;
+  if (partitions.placement === undefined) return false;
+  const workflow = target.kind === "workflow" ? target : undefined;
+  const to =
+    workflow === undefined
+      ? partitions.remoteOwnerOf(id)
+      : partitions.remoteOwnerAt(placeOf(partitions.placement, workflow));
+  if (to !== undefined) sendRequest(context, to, { kind, completionId }, { kind: "lookup", id, workflow });
+  return to !== undefined;
+}
+
+/** Returns the outcome of an invocation, a void result if it is in flight, or a failure if it does not exist. */
+export function outputOf(row: Readonly<Invocation> | undefined): Result {
+  return row === undefined ? { kind: "failure", failure: NOT_FOUND } : (row.result ?? { kind: "void" });
+}
+
 export function attachInvocation(
   context: CommandContext,
   command: AttachInvocationCommand,
@@ -45,16 +72,10 @@ export function attachInvocation(
   if (refusal !== undefined) return refusal;
   const id = idOf(context, command.target);
   record();
+  if (forward(context, "attach", command, id)) return undefined;
   const target = fold.tables.invocations.get(id);
-  if (target === undefined) {
-    answer(fold, row, MessageType.AttachInvocationCompletion, completionId, {
-      kind: "failure",
-      failure: NOT_FOUND,
-    });
-    return undefined;
-  }
-  if (target.result !== undefined) {
-    answer(fold, row, MessageType.AttachInvocationCompletion, completionId, target.result);
+  if (target === undefined || target.result !== undefined) {
+    answer(fold, row, MessageType.AttachInvocationCompletion, completionId, outputOf(target));
     return undefined;
   }
   const failure = findDeadlock(fold, row, target, { kind: "attach", completionId, isCreated: false });
@@ -77,11 +98,8 @@ export function getInvocationOutput(
   if (refusal !== undefined) return refusal;
   const id = idOf(context, command.target);
   record();
-  const target = fold.tables.invocations.get(id);
-  const result =
-    target === undefined
-      ? ({ kind: "failure", failure: NOT_FOUND } as const)
-      : (target.result ?? ({ kind: "void" } as const));
+  if (forward(context, "output", command, id)) return undefined;
+  const result = outputOf(fold.tables.invocations.get(id));
   answer(fold, row, MessageType.GetInvocationOutputCompletion, command.completionId, result);
   return undefined;
 }

@@ -9,9 +9,12 @@ import {
 
 import { must } from "../../assert.ts";
 import { hashBytes } from "../../hash.ts";
-import { hashJson, isHashOf } from "../../json-hash.ts";
-import { isFifthEdition, isFourthEdition, KEY_LENGTH_MAX } from "../../limits.ts";
+import { hashJson } from "../../json-hash.ts";
+import { isFifthEdition, KEY_LENGTH_MAX } from "../../limits.ts";
+import type { InvokeMessage } from "../../partition-rows.ts";
 import type { InheritedCall, Invocation } from "../../rows.ts";
+import { conflictOf, originalsOf } from "../../rules/call-conflicts.ts";
+import { refuseSplitGroup } from "../../rules/call-placement.ts";
 import { precedesCancel } from "../../rules/cancel-signal.ts";
 import { cancelCallTree } from "../../rules/cancel-tree.ts";
 import { completeInvocation } from "../../rules/completion.ts";
@@ -20,11 +23,19 @@ import type { Refusal } from "../../rules/fold.ts";
 import { inheritedCallOf } from "../../rules/identity.ts";
 import { cachedDigest, cacheDigest } from "../../rules/input-digest.ts";
 import { answer } from "../../rules/journal.ts";
-import { isStrict } from "../../rules/restate.ts";
+import { refuseFullOutbox } from "../../rules/partition-outbox.ts";
 import { keyTooLongMessage } from "../../rules/stored-messages.ts";
-import { isBadKey, isRefusal, resolveTarget, submit, type Submitted } from "../../rules/submit.ts";
+import {
+  isBadKey,
+  isRefusal,
+  resolveTarget,
+  submit,
+  type Submission,
+  type Submitted,
+} from "../../rules/submit.ts";
 import { addWaiter } from "../../rules/waiters.ts";
 import type { CommandContext } from "./context.ts";
+import { sendRequest } from "./remote.ts";
 import { openOperation, refuseReusedId, refuseReusedIds } from "./steps.ts";
 
 /** Takes the next id that the proposer provided. */
@@ -39,9 +50,13 @@ export function takeId(context: CommandContext): string {
 
 /**
  * The result of submitting a call. The kind `inherited` means that this invocation is a restart, and that the original
- * invocation made the same call. `row` is then the callee of that original call.
+ * invocation made the same call. `row` is then the callee of that original call. The kind `remote` means that the callee
+ * belongs to another partition, to which the message has yet to be sent.
  */
-type Called = Submitted | { readonly kind: "inherited"; readonly row: Readonly<Invocation> };
+type Called =
+  | Submitted
+  | { readonly kind: "inherited"; readonly row: Readonly<Invocation> }
+  | { readonly kind: "remote"; readonly to: number; readonly message: Omit<InvokeMessage, "requester"> };
 
 /** Creates the callee invocation, or finds the existing one. If the call is rejected, the caller's row is not modified. */
 function submitCallee(
@@ -69,8 +84,7 @@ function submitCallee(
   if (digest !== undefined) cacheDigest(input, digest);
   const isCompared = callee.idempotencyKey !== undefined && isFifthEdition(fold.tables.settings);
   const isNamedSend = callee.idempotencyKey !== undefined && callee.type === MessageType.OneWayCall;
-  if (callee.type === MessageType.Call) fold.newCall = { caller: row.id, callee: id };
-  const submitted = submit(fold, {
+  const submission: Submission = {
     id,
     target,
     input,
@@ -83,11 +97,29 @@ function submitCallee(
     sentBy: isNamedSend ? `${row.seedId}:${callee.invocationIdCompletionId}` : undefined,
     inherited: earlier?.call.inherited,
     extras: callee.queueing === undefined ? undefined : { queueing: callee.queueing },
-  });
+  };
+  const splitGroup = refuseSplitGroup(fold.tables, submission);
+  if (splitGroup !== undefined) return splitGroup;
+  const to = fold.tables.partitions.remoteOwnerOf(id);
+  if (callee.type === MessageType.Call) fold.newCall = { caller: row.id, callee: id };
+  const submitted =
+    to === undefined ? submit(fold, submission) : prepareRemote(context, to, submission, earlier?.callee);
   fold.newCall = undefined;
   if (submitted.kind === "refused") return submitted.refusal;
   useUp(row, earlier?.call);
   return submitted;
+}
+
+function prepareRemote(
+  { fold: { tables }, row }: CommandContext,
+  to: number,
+  { input: bytes, ...submission }: Submission,
+  joins: string | undefined,
+): Called {
+  const refusal = refuseFullOutbox(tables, to);
+  if (refusal !== undefined) return { kind: "refused", refusal };
+  const originals = row.source.kind === "restart" ? originalsOf(tables, row) : undefined;
+  return { kind: "remote", to, message: { kind: "invoke", ...submission, bytes, joins, originals } };
 }
 
 /**
@@ -116,6 +148,12 @@ export function callHandler(
     return isBadKey(fold, submitted) ? failCall(context, command, record, submitted) : submitted;
   record();
   if (submitted.kind === "refused") return submitted.refusal;
+  if (submitted.kind === "remote") {
+    const { invocationIdCompletionId: completionId, completionId: resultId } = command;
+    const message = isCancelled ? { ...submitted.message, isCancelled } : submitted.message;
+    sendRequest(context, submitted.to, { kind: "call", completionId, resultId }, message);
+    return undefined;
+  }
   const child = submitted.row;
   answer(fold, row, MessageType.CallInvocationIdCompletion, command.invocationIdCompletionId, {
     kind: "invocation-id",
@@ -171,45 +209,15 @@ export function waitForCallee(
   addWaiter(fold.tables, callee.id, { id: row.id, completionId, kind: "call" });
 }
 
-/**
- * Returns the reason why an existing invocation cannot be called, if any. A workflow runs once per key, an idempotency key
- * is bound to one input, and an invocation cannot wait for itself.
- */
+/** Returns the reason why an existing invocation cannot be called, if any. For example, an invocation cannot wait for itself. */
 function refuseExisting(
-  context: CommandContext,
+  { fold, row }: CommandContext,
   child: Readonly<Invocation>,
-  { parameter: input, completionId }: CallCommand,
+  { parameter, completionId }: CallCommand,
 ): Failure | undefined {
-  const { target } = child;
-  if (target.kind === "run" && !repeatsCall(context, child)) {
-    return { code: 409, message: `The workflow ${target.service}/${target.key} was already started` };
-  }
-  if (
-    target.kind !== "run" &&
-    !isHashOf(child.inputHash, input, cachedDigest(input)?.acceptedHashes) &&
-    isStrict(context.fold, target)
-  ) {
-    return { code: 409, message: `The idempotency key was used for ${child.id} with a different input` };
-  }
-  return child.result === undefined
-    ? findDeadlock(context.fold, context.row, child, { kind: "call", completionId, isCreated: false })
-    : undefined;
-}
-
-/**
- * Returns true if the caller is a restart of the invocation that started this workflow. The call then counts as the same
- * call, and gets the outcome of the workflow's latest run.
- */
-function repeatsCall({ fold: { tables }, row }: CommandContext, run: Readonly<Invocation>): boolean {
-  if (!isFourthEdition(tables.settings)) return false;
-  let first: Readonly<Invocation> | undefined = run;
-  while (first?.source.kind === "restart") first = tables.invocations.get(first.source.id);
-  if (first?.source.kind !== "invocation") return false;
-  const caller = first.source.id;
-  let each: Readonly<Invocation> | undefined = row;
-  while (each?.source.kind === "restart" && each.source.id !== caller)
-    each = tables.invocations.get(each.source.id);
-  return each?.source.kind === "restart";
+  const conflict = conflictOf(fold, child, parameter, originalsOf(fold.tables, row));
+  if (conflict !== undefined || child.result !== undefined) return conflict;
+  return findDeadlock(fold, row, child, { kind: "call", completionId, isCreated: false });
 }
 
 /**
@@ -238,7 +246,12 @@ export function sendToHandler(
   if ("code" in submitted) return submitted;
   record();
   if (submitted.kind === "refused") return submitted.refusal;
-  answer(fold, row, MessageType.CallInvocationIdCompletion, command.invocationIdCompletionId, {
+  const completionId = command.invocationIdCompletionId;
+  if (submitted.kind === "remote") {
+    sendRequest(context, submitted.to, { kind: "send", completionId }, submitted.message);
+    return undefined;
+  }
+  answer(fold, row, MessageType.CallInvocationIdCompletion, completionId, {
     kind: "invocation-id",
     id: submitted.row.id,
   });

@@ -8,7 +8,9 @@ import {
 } from "@holdfast/protocol";
 
 import { isFifthEdition } from "../../limits.ts";
-import type { Refusal } from "../../rules/fold.ts";
+import type { SignalMessage } from "../../partition-rows.ts";
+import type { Fold, Refusal } from "../../rules/fold.ts";
+import { sendMessage } from "../../rules/partition-outbox.ts";
 import { cancelsCallees } from "../../rules/restate.ts";
 import { sendSignal } from "../signal.ts";
 import type { CommandContext } from "./context.ts";
@@ -21,26 +23,41 @@ export function sendSignalCommand(
 ): undefined {
   const { fold, row } = context;
   record();
-  if (isPassedOnAlready(context, command)) return undefined;
-  sendSignal(
-    fold,
-    { id: command.target, index: command.index, name: command.signalName },
-    command.result,
-    row.id,
-  );
+  const mayRepeatCancel =
+    command.index === CANCEL_SIGNAL &&
+    row.cancelledInAttempt > 0 &&
+    (!cancelsCallees(fold, row) || isFifthEdition(fold.tables.settings));
+  const { target: id, index, signalName: name, result } = command;
+  signal(fold, {
+    kind: "signal",
+    id,
+    index,
+    name,
+    result,
+    sender: row.id,
+    mayRepeatCancel: mayRepeatCancel || undefined,
+  });
   return undefined;
+}
+
+function signal(fold: Fold, message: SignalMessage): void {
+  const to = fold.tables.partitions.remoteOwnerOf(message.id);
+  if (to === undefined) applySignalMessage(fold, message);
+  else sendMessage(fold, to, message);
+}
+
+export function applySignalMessage(fold: Fold, message: SignalMessage): void {
+  const { id, index, name, result, sender } = message;
+  if (!isPassedOnAlready(fold, message)) sendSignal(fold, { id, index, name }, result, sender);
 }
 
 /**
  * True if the callee has already been cancelled together with the caller. A second cancel would interrupt its cleanup.
  */
-function isPassedOnAlready(context: CommandContext, command: SendSignalCommand): boolean {
-  if (command.index !== CANCEL_SIGNAL || context.row.cancelledInAttempt === 0) return false;
-  if (cancelsCallees(context.fold, context.row) && !isFifthEdition(context.fold.tables.settings))
-    return false;
-  const callee = context.fold.tables.invocations.get(command.target);
+function isPassedOnAlready({ tables }: Fold, { id, sender, mayRepeatCancel }: SignalMessage): boolean {
+  const callee = mayRepeatCancel === true ? tables.invocations.get(id) : undefined;
   if (callee === undefined || callee.source.kind === "ingress") return false;
-  return callee.source.id === context.row.id && callee.cancelledInAttempt > 0;
+  return callee.source.id === sender && callee.cancelledInAttempt > 0;
 }
 
 export function completeAwakeable(
@@ -57,11 +74,7 @@ export function completeAwakeable(
     };
   }
   record();
-  sendSignal(
-    fold,
-    { id: awakeable.invocationId, index: awakeable.signalIndex, name: undefined },
-    command.result,
-    row.id,
-  );
+  const { invocationId: id, signalIndex: index } = awakeable;
+  signal(fold, { kind: "signal", id, index, result: command.result, sender: row.id });
   return undefined;
 }

@@ -89,6 +89,8 @@ export function entryTextOf(tables: Tables, body: RecordBody): AuditEntryText | 
     case "expire":
     case "emit-event":
     case "keep-documents":
+    case "receive":
+    case "set-placement":
       return undefined;
     default:
       return ofAction(tables, body);

@@ -1,0 +1,17 @@
+import { runPartitionProcess } from "@holdfast/server";
+
+import { defineCommand, type Command } from "../command.ts";
+import { failureOf } from "../failure.ts";
+import { tuneGarbageCollector } from "../server/garbage-collector.ts";
+import { startFailure } from "../server/start-failure.ts";
+
+export const partitionProcess: Command = defineCommand({
+  args: [],
+  options: {},
+  examples: [],
+  run() {
+    tuneGarbageCollector();
+    runPartitionProcess((error, data) => failureOf(startFailure(error, data)));
+    return new Promise<never>(() => undefined);
+  },
+});

@@ -1,0 +1,134 @@
+/** The messages between partitions, and the rows that make each of them take effect exactly once. */
+import type { Result } from "@holdfast/protocol";
+
+import type { Placement } from "./placement.ts";
+import type { Inheritance, InvocationExtras, InvocationSource, Target } from "./rows.ts";
+import type { Task } from "./task-rows.ts";
+
+export type PlacementRow = {
+  readonly placement: Placement;
+  /** The number of configuration changes that this partition has applied. */
+  configVersion: number;
+};
+
+/** Both directions of the exchange with one other partition. Messages are numbered from 1. */
+export type LinkRow = {
+  /** The outbox has the messages head <= n < tail. */
+  head: number;
+  tail: number;
+  /** The size of those messages. */
+  bytes: number;
+  /** The number of the last applied message from the other partition, and the time at which it was sent. */
+  received: number;
+  receivedSentAt: number;
+};
+
+/** The handler command that a `reply` completes. */
+export type Requester = {
+  readonly kind: "call" | "send" | "attach" | "output" | "reschedule";
+  readonly id: string;
+  /** Unique within the requester's partition. It distinguishes the request from those of an invocation with a reused ID. */
+  readonly request: string;
+  /** The operation that waits for the reply. For a call or a send, it completes with the callee's ID. */
+  readonly completionId: number;
+  /** For a call, the operation that completes with the result. */
+  readonly resultId?: number;
+};
+
+/** Submits a call or a send. The sender has validated it, so the receiver never rejects it. */
+export type InvokeMessage = {
+  readonly kind: "invoke";
+  readonly requester: Requester;
+  readonly id: string;
+  readonly target: Target;
+  /** The encoded Input command. */
+  readonly bytes: Uint8Array;
+  readonly inputHash: number;
+  readonly idempotencyKey?: string | undefined;
+  readonly startAt: number;
+  readonly source: InvocationSource;
+  readonly sentBy?: string | undefined;
+  readonly inherited?: Inheritance | undefined;
+  readonly extras?: InvocationExtras | undefined;
+  /** Set if the caller is a restart: the callee of the original call, which this call joins if it still exists. */
+  readonly joins?: string | undefined;
+  /** Set if the caller is a restart: the invocations whose work it continues. */
+  readonly originals?: readonly string[] | undefined;
+  /** True if the caller was cancelled before the call was recorded. */
+  readonly isCancelled?: true | undefined;
+};
+
+/** Attaches to an invocation, reads its output or reschedules it, depending on the kind of the requester. */
+export type LookupMessage = {
+  readonly kind: "lookup";
+  readonly requester: Requester;
+  readonly id: string;
+  /** If set, the message refers to the latest run of this workflow. */
+  readonly workflow?: Pick<Target, "service" | "key" | "scope"> | undefined;
+  readonly startAt?: number | undefined;
+};
+
+/** Responds to `invoke` or `lookup`. A call or an attach without a result has become a waiter of the invocation. */
+export type ReplyMessage = {
+  readonly kind: "reply";
+  readonly requester: Requester;
+  readonly id: string;
+  readonly result?: Result | undefined;
+};
+
+/** Runs a task whose subject belongs to the receiver: a result, a cancellation, a kill, or the removal of a waiter. */
+export type TaskMessage = {
+  readonly kind: "task";
+  readonly task: Task;
+  readonly by?: string | undefined;
+  readonly result?: Result | undefined;
+};
+
+export type SignalMessage = {
+  readonly kind: "signal";
+  readonly id: string;
+  readonly index?: number | undefined;
+  readonly name?: string | undefined;
+  readonly result: Result;
+  readonly sender: string;
+  /** True for a cancellation that the sender's own cancellation may already have delivered. */
+  readonly mayRepeatCancel?: true | undefined;
+};
+
+/** A configuration change that the coordinator has accepted. */
+export type ConfigureMessage = {
+  readonly kind: "configure";
+  /** The encoded record. */
+  readonly bytes: Uint8Array;
+};
+
+/** The fields `bytes` and `result` are stored in binary form. All other fields are stored as JSON, under these names. */
+export type PartitionMessage =
+  | InvokeMessage
+  | LookupMessage
+  | ReplyMessage
+  | TaskMessage
+  | SignalMessage
+  | ConfigureMessage;
+
+/** A message as it appears in a record. `decoded` caches the contents of `bytes`. */
+export type ReceivedMessage = {
+  readonly bytes: Uint8Array;
+  readonly decoded?: PartitionMessage | undefined;
+  /** The ID that replaces the sender's choice, because it is reserved for the workflow's next run. */
+  readonly reservedId?: string | undefined;
+};
+
+/** Applies messages from another partition, and removes the messages that it has acknowledged. */
+export type ReceiveRecord = {
+  readonly kind: "receive";
+  readonly from: number;
+  /** The number of the first message. The others follow without a gap. */
+  readonly first: number;
+  readonly messages: readonly ReceivedMessage[];
+  /** The other partition has durably applied this partition's messages up to this number. */
+  readonly acknowledged: number;
+};
+
+/** Makes an empty engine one partition of several. */
+export type SetPlacementRecord = { readonly kind: "set-placement"; readonly placement: Placement };

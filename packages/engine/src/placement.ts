@@ -1,0 +1,75 @@
+/**
+ * Maps invocation IDs and keys to partitions. The first ten bits of a partition key select a slot, and a table assigns each
+ * slot to a partition. See docs/internals/decisions/partitions.md.
+ */
+import { parseInvocationId, partitionKeyOf } from "@holdfast/protocol";
+
+/** The number of slots. Stored data depends on this value. */
+export const SLOTS = 1_024;
+/** Each partition has its own log, and released SDKs track at most 100 logs. */
+export const PARTITIONS_MAX = 64;
+/** The partition that makes the decisions that concern all partitions. */
+export const COORDINATOR = 0;
+
+/** How an installation divides its work. All of its partitions have the same layout. */
+export type Layout = {
+  readonly count: number;
+  /** The partition of each slot. */
+  readonly slots: readonly number[];
+  /** The services whose unscoped calls all run in one partition. */
+  readonly pinned: readonly string[];
+};
+
+/** A layout, and the number of one partition in it. */
+export type Placement = Layout & { readonly partition: number };
+
+export type PlacedCall = {
+  readonly service: string;
+  /** "" for plain services. */
+  readonly key: string;
+  readonly scope?: string | undefined;
+  readonly idempotencyKey?: string | undefined;
+};
+
+export function evenLayout(count: number, pinned: readonly string[] = []): Layout {
+  return { count, slots: Array.from({ length: SLOTS }, (_, slot) => slot % count), pinned };
+}
+
+/**
+ * Returns the text whose hash is the partition key of a call. Returns undefined if the call has no scope, pin, key or
+ * idempotency key. Stored IDs depend on these rules.
+ */
+export function placeOf(layout: Layout | undefined, call: PlacedCall): string | undefined {
+  const { service, key, scope, idempotencyKey } = call;
+  if (scope !== undefined) return scope;
+  if (layout?.pinned.includes(service) === true) return service;
+  if (key !== "") return key;
+  return idempotencyKey === undefined ? undefined : `${service},${idempotencyKey}`;
+}
+
+export function partitionOfPlace(layout: Layout, place: string): number {
+  return partitionOfKey(layout, partitionKeyOf(place));
+}
+
+/** Returns undefined if the text is not an invocation ID. */
+export function partitionOfId(layout: Layout, id: string): number | undefined {
+  const raw = parseInvocationId(id);
+  return raw === undefined ? undefined : partitionOfKey(layout, raw);
+}
+
+/** Changes the slot of a partition key to the next one that belongs to this partition. */
+export function moveIntoPartition(placement: Placement, key: Uint8Array): Uint8Array {
+  let slot = slotOf(key);
+  while (placement.slots[slot] !== placement.partition) slot = (slot + 1) % SLOTS;
+  key[0] = slot >> 2;
+  key[1] = ((slot & 3) << 6) | ((key[1] ?? 0) & 0x3f);
+  return key;
+}
+
+function partitionOfKey({ slots }: Layout, key: Uint8Array): number {
+  return slots[slotOf(key)] ?? COORDINATOR;
+}
+
+function slotOf(key: Uint8Array): number {
+  return ((key[0] ?? 0) << 2) | ((key[1] ?? 0) >> 6);
+}

@@ -1,0 +1,103 @@
+/** Stores a partition's placement and its outboxes in the `meta` table. An engine with one partition has none of these rows. */
+import { must } from "../assert.ts";
+import { jsonCodec } from "../codec/event-codec.ts";
+import type { LinkRow, PlacementRow } from "../partition-rows.ts";
+import { COORDINATOR, partitionOfId, partitionOfPlace, type Placement } from "../placement.ts";
+import { metaTable, type RowSource, type Table } from "./table.ts";
+
+const PLACEMENT_KEY = "partitions/placement";
+const NEW_LINK: Readonly<LinkRow> = { head: 1, tail: 1, bytes: 0, received: 0, receivedSentAt: 0 };
+
+export function messageKey(to: number, number: number): string {
+  return `partitions/outbox/${to}/${number}`;
+}
+
+export function aliasKey(id: string): string {
+  return `partitions/aliases/${id}`;
+}
+
+function linkKey(partition: number): string {
+  return `partitions/links/${partition}`;
+}
+
+export class PartitionTables {
+  /** The encoded messages that their receivers have not acknowledged. */
+  readonly messages: Table<Uint8Array>;
+  /** The in-flight invocation that a call joined, by the ID that its sender chose. See `rules/remote-tasks.ts`. */
+  readonly aliases: Table<string>;
+  readonly #links: Table<LinkRow>;
+  readonly #placements: Table<PlacementRow>;
+  /** The only row of `#placements`, which is pinned in memory. */
+  #row: Readonly<PlacementRow> | undefined;
+
+  constructor(source: RowSource) {
+    this.messages = metaTable(source, { encode: (bytes) => bytes, decode: (bytes) => bytes });
+    this.aliases = metaTable(source, jsonCodec("An alias"));
+    this.#links = metaTable(source, jsonCodec("A link between partitions"), () => true);
+    this.#placements = metaTable(source, jsonCodec("The placement"), () => true);
+    this.#row = this.#placements.get(PLACEMENT_KEY);
+  }
+
+  get tables(): ReadonlyArray<Table<never>> {
+    return [this.messages, this.aliases, this.#links, this.#placements] as unknown as Array<Table<never>>;
+  }
+
+  /** Undefined if the engine is the only partition. */
+  get placement(): Placement | undefined {
+    return this.#row?.placement;
+  }
+
+  setPlacement(placement: Placement): void {
+    this.#row = { placement, configVersion: 0 };
+    this.#placements.insert(PLACEMENT_KEY, this.#row);
+  }
+
+  /** True for partition 0, and if the engine is the only partition. */
+  get isCoordinator(): boolean {
+    return (this.placement?.partition ?? COORDINATOR) === COORDINATOR;
+  }
+
+  /** The numbers of all other partitions. */
+  get others(): number[] {
+    const { count = 0, partition } = this.placement ?? {};
+    return Array.from({ length: count }, (_, each) => each).filter((each) => each !== partition);
+  }
+
+  get configVersion(): number {
+    return this.#row?.configVersion ?? 0;
+  }
+
+  countConfigChange(): void {
+    this.#placements.edit(PLACEMENT_KEY).configVersion += 1;
+  }
+
+  /** Returns the other partition that owns an invocation ID. Returns undefined if the ID is local or malformed. */
+  remoteOwnerOf(id: string): number | undefined {
+    const { placement } = this;
+    const owner = placement && partitionOfId(placement, id);
+    return owner === placement?.partition ? undefined : owner;
+  }
+
+  /** Like `remoteOwnerOf`, for a result of `placeOf`. */
+  remoteOwnerAt(place: string | undefined): number | undefined {
+    const { placement } = this;
+    if (placement === undefined || place === undefined) return undefined;
+    const owner = partitionOfPlace(placement, place);
+    return owner === placement.partition ? undefined : owner;
+  }
+
+  link(partition: number): Readonly<LinkRow> {
+    return this.#links.get(linkKey(partition)) ?? NEW_LINK;
+  }
+
+  editLink(partition: number): LinkRow {
+    const key = linkKey(partition);
+    if (this.#links.get(key) === undefined) this.#links.insert(key, { ...NEW_LINK });
+    return this.#links.edit(key);
+  }
+
+  /** Returns a message that is in an outbox. */
+  message(to: number, number: number): Uint8Array {
+    return must(this.messages.get(messageKey(to, number)), "message in an outbox") as Uint8Array;
+  }
+}

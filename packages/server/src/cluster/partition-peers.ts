@@ -1,0 +1,112 @@
+/** One partition's view of the other partitions: their leaders, the links that carry messages, and request forwarding. */
+
+import { setMaxListeners } from "node:events";
+
+import type { Placement } from "@holdfast/engine";
+
+import type { Clock } from "../base/clock.ts";
+import type { PartitionCalls } from "../engine/partition-calls.ts";
+import type { HttpHandler } from "../http/exchange.ts";
+import type { PartitionLinks } from "../partition/partition-links.ts";
+import { MISDIRECTED } from "./call-link.ts";
+import { forwarding, type ForwardingOptions } from "./forwarding.ts";
+import { LeaderWatch } from "./leader-watch.ts";
+import { keepSending, MESSAGES_PROTOCOL, receiveMessages, type LeadingLinks } from "./message-link.ts";
+import type { Node } from "./node.ts";
+import { PeerClient, type PeerHandler, type UpgradeHandler } from "./peer-link.ts";
+import { PROCEDURE_HEADER, ProcedureLink } from "./procedure-link.ts";
+
+/** The leader of a partition. The epoch increases with each new leader. */
+export type PartitionLeader = { readonly leader: Node | undefined; readonly epoch: number };
+
+export class PartitionPeers {
+  readonly placement: Placement;
+  /** The key of the connections between all processes of the installation. */
+  readonly secret: Uint8Array;
+  readonly client: PeerClient;
+  readonly #clock: Clock;
+  readonly #watches: readonly LeaderWatch[];
+  #leading: (LeadingLinks & { readonly calls: ProcedureLink }) | undefined;
+
+  constructor(placement: Placement, secret: Uint8Array, clock: Clock) {
+    this.placement = placement;
+    this.secret = secret;
+    this.client = new PeerClient(secret);
+    this.#clock = clock;
+    this.#watches = Array.from({ length: placement.count }, () => new LeaderWatch(clock));
+  }
+
+  watchOf(partition: number): LeaderWatch {
+    const watch = this.#watches[partition];
+    if (watch === undefined) throw new RangeError(`There is no partition ${partition}`);
+    return watch;
+  }
+
+  /** The partitions whose leader is currently unknown. */
+  get leaderless(): number[] {
+    return this.#watches.flatMap(({ lead }, partition) => (lead === undefined ? [partition] : []));
+  }
+
+  /** Exchanges messages with all other partitions until the result is disposed. Call it when the engine has started. */
+  lead(
+    links: PartitionLinks,
+    onDefect: (error: unknown) => void,
+  ): Disposable & { readonly calls: PartitionCalls } {
+    const ending = new AbortController();
+    const { signal: over } = ending;
+    setMaxListeners(0, over);
+    const { placement, client } = this;
+    const calls = new ProcedureLink({
+      placement,
+      client,
+      clock: this.#clock,
+      watchOf: (to) => this.watchOf(to),
+      onDefect,
+    });
+    this.#leading = { links, over, calls };
+    const from = this.placement.partition;
+    for (const [to, watch] of this.#watches.entries())
+      if (to !== from)
+        keepSending({ from, to, links, watch, client: this.client, clock: this.#clock }, over).catch(
+          onDefect,
+        );
+    return {
+      calls,
+      [Symbol.dispose]: () => {
+        this.#leading = undefined;
+        ending.abort();
+      },
+    };
+  }
+
+  /** Serves procedure calls, and passes all other requests to `others`. */
+  requests(others: PeerHandler): PeerHandler {
+    return (req, res) => {
+      if (req.headers[PROCEDURE_HEADER] === undefined) others(req, res);
+      else if (this.#leading === undefined) res.writeHead(MISDIRECTED).end();
+      else void this.#leading.calls.receive(req, res);
+    };
+  }
+
+  /** Accepts message links, and passes all other upgrade requests to `others`. */
+  upgrades(others: UpgradeHandler): UpgradeHandler {
+    const messages = receiveMessages(this.placement.partition, () => this.#leading);
+    return (req, socket, begun) =>
+      (req.headers.upgrade === MESSAGES_PROTOCOL ? messages : others)(req, socket, begun);
+  }
+
+  /** Returns one handler for each partition, which forwards a request to the leader of that partition. */
+  forwarders(
+    options: Omit<ForwardingOptions, "watch" | "client" | "clock" | "partition">,
+  ): readonly HttpHandler[] {
+    const { client } = this;
+    if (options.closing !== undefined) setMaxListeners(0, options.closing);
+    return this.#watches.map((watch, partition) =>
+      forwarding({ ...options, watch, client, clock: this.#clock, partition }),
+    );
+  }
+
+  close(): void {
+    this.client.close();
+  }
+}

@@ -1,0 +1,127 @@
+/** Implements `PartitionCalls` with one request on a peer connection for each call. */
+
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { buffer } from "node:stream/consumers";
+import { deserialize, serialize } from "node:v8";
+
+import type { Placement } from "@holdfast/engine";
+import { HoldfastError } from "@holdfast/protocol";
+
+import type { Clock } from "../base/clock.ts";
+import type { CallOptions, PartitionCalls, Procedure } from "../engine/partition-calls.ts";
+import { MISDIRECTED, RETRY_MS } from "./call-link.ts";
+import type { Lead, LeaderWatch } from "./leader-watch.ts";
+import { PARTITION_HEADER, type PeerClient } from "./peer-link.ts";
+
+export const PROCEDURE_HEADER = "x-holdfast-procedure";
+const TIMEOUT_MS = 10_000;
+
+type Reply =
+  | { readonly output: unknown }
+  | { readonly error: Pick<HoldfastError, "code" | "message" | "hint" | "details"> };
+
+export type ProcedureParts = {
+  readonly placement: Placement;
+  readonly clock: Clock;
+  readonly client: PeerClient;
+  readonly watchOf: (partition: number) => LeaderWatch;
+  readonly onDefect: (error: unknown) => void;
+};
+
+export class ProcedureLink implements PartitionCalls {
+  readonly placement: Placement;
+  readonly #parts: ProcedureParts;
+  readonly #procedures = new Map<string, (input: never) => unknown>();
+
+  constructor(parts: ProcedureParts) {
+    this.placement = parts.placement;
+    this.#parts = parts;
+  }
+
+  serve<Input, Output>(
+    { name }: Procedure<Input, Output>,
+    run: (input: Input) => Output | Promise<Output>,
+  ): void {
+    this.#procedures.set(name, run);
+  }
+
+  callAll<Input, Output>(
+    procedure: Procedure<Input, Output>,
+    input: Input,
+    options?: CallOptions,
+  ): Promise<Array<PromiseSettledResult<Output>>> {
+    const { count: length } = this.placement;
+    return Promise.allSettled(
+      Array.from({ length }, (_, partition) => this.call(partition, procedure, input, options)),
+    );
+  }
+
+  async call<Input, Output>(
+    partition: number,
+    { name }: Procedure<Input, Output>,
+    input: Input,
+    { timeoutMs = TIMEOUT_MS }: CallOptions = {},
+  ): Promise<Output> {
+    const local = partition === this.placement.partition ? this.#procedures.get(name) : undefined;
+    if (local !== undefined) return (await local(input as never)) as Output;
+    const { clock, watchOf } = this.#parts;
+    const body = serialize(input);
+    const until = clock.elapsed() + timeoutMs;
+    for (let leftMs = timeoutMs; leftMs > 0; leftMs = until - clock.elapsed()) {
+      const lead = await watchOf(partition).next(leftMs);
+      const reply =
+        lead &&
+        (await this.#send(lead, { [PROCEDURE_HEADER]: name, [PARTITION_HEADER]: partition }, body, until));
+      if (reply === undefined || reply === "lost") break;
+      if (reply === "unreachable") await new Promise<void>((resolve) => void clock.after(RETRY_MS, resolve));
+      else if ("output" in reply) return reply.output as Output;
+      else throw new HoldfastError(reply.error.code, reply.error.details, reply.error);
+    }
+    throw new HoldfastError("partition-unavailable", { partition });
+  }
+
+  /** "unreachable" means that the leader did not run the procedure, and "lost" that it may have. */
+  #send(
+    { node, over }: Lead,
+    headers: Readonly<Record<string, string | number>>,
+    body: Uint8Array,
+    until: number,
+  ): Promise<Reply | "unreachable" | "lost"> {
+    const { client, clock } = this.#parts;
+    const { promise, resolve } = Promise.withResolvers<Reply | "unreachable" | "lost">();
+    const request = client.request(node, { method: "POST", headers, signal: AbortSignal.any([over]) });
+    const stop = clock.after(Math.max(0, until - clock.elapsed()), () => request.destroy());
+    request.on("error", ({ code }: NodeJS.ErrnoException) =>
+      resolve(code === "ECONNREFUSED" ? "unreachable" : "lost"),
+    );
+    request.on("response", (response) => {
+      buffer(response)
+        .then((bytes) =>
+          resolve(response.statusCode === MISDIRECTED ? "unreachable" : (deserialize(bytes) as Reply)),
+        )
+        .catch(() => resolve("lost"));
+    });
+    request.end(body);
+    return promise.finally(stop);
+  }
+
+  /** Serves a request that has `PROCEDURE_HEADER`. */
+  async receive(req: IncomingMessage, res: ServerResponse): Promise<void> {
+    const run = this.#procedures.get(String(req.headers[PROCEDURE_HEADER]));
+    // A new leader registers its procedures while it starts.
+    if (run === undefined || Number(req.headers[PARTITION_HEADER]) !== this.placement.partition) {
+      res.writeHead(MISDIRECTED).end();
+      return;
+    }
+    const body = await buffer(req).catch(() => undefined);
+    if (body === undefined) return; // The caller has disconnected.
+    try {
+      res.end(serialize({ output: await run(deserialize(body) as never) } satisfies Reply));
+    } catch (cause) {
+      if (!(cause instanceof HoldfastError)) this.#parts.onDefect(cause);
+      const { code, message, hint, details } =
+        cause instanceof HoldfastError ? cause : new HoldfastError("internal-error");
+      res.end(serialize({ error: { code, message, hint, details } } satisfies Reply));
+    }
+  }
+}

@@ -1,0 +1,60 @@
+/** The parts of an engine that exist only if it is one partition of several. */
+
+import { isDeepStrictEqual } from "node:util";
+
+import { reservationOf, type Outcome, type Placement, type Tables } from "@holdfast/engine";
+import { HoldfastError } from "@holdfast/protocol";
+
+import type { InvocationIds } from "../partition/invocation-ids.ts";
+import { PartitionLinks } from "../partition/partition-links.ts";
+import type { PartitionProcessor } from "../partition/processor.ts";
+
+/** How long a configuration change waits for the other partitions, in ms. */
+const CONFIGURED_MS = 10_000;
+
+/** Rejects data that belongs to another partition or layout, because its invocations and keys would not be found. */
+export function requirePlacement({ partitions, meta }: Tables, wanted: Placement | undefined): void {
+  const stored = partitions.placement;
+  const isNew = stored === undefined && meta.settingsJson === "";
+  if (isNew || isDeepStrictEqual(stored, wanted)) return;
+  const what =
+    stored === undefined ? "has one partition" : `is partition ${stored.partition} of ${stored.count}`;
+  const message = `The data ${what}, which does not match the layout that this server was started with`;
+  const hint =
+    "Start the server on the directory that contains all partitions, with their original settings.";
+  throw new HoldfastError("config-invalid", {}, { message, hint });
+}
+
+/** Records the placement of a new partition, and creates the links. Call it before any other record is proposed. */
+export async function openLinks(
+  processor: PartitionProcessor,
+  ids: InvocationIds,
+  placement: Placement,
+): Promise<PartitionLinks> {
+  const { tables, clock } = processor;
+  if (tables.partitions.placement === undefined)
+    await processor.propose({ kind: "set-placement", placement });
+  const links = new PartitionLinks({
+    tables,
+    clock,
+    submit: (record, done) => processor.submitFromOutside(record, done),
+    whenDurable: (tell, refuse) => processor.whenDurable(tell, refuse),
+    reservedIdFor: (message) =>
+      message.kind === "invoke" &&
+      message.target.kind === "run" &&
+      reservationOf(tables, message.target) !== undefined
+        ? ids.forInvocation({ ...message.target, isRun: true }, tables)
+        : undefined,
+  });
+  processor.onMessages = (effects) => links.send(effects);
+  return links;
+}
+
+/** Resolves with the outcome of a configuration change once every partition has applied it. */
+export async function whenConfigured(links: PartitionLinks, outcome: Outcome): Promise<Outcome> {
+  const late = outcome.ok ? await links.whenDelivered(CONFIGURED_MS) : [];
+  if (late.length === 0) return outcome;
+  const message = `The change was recorded, but these partitions have not applied it yet: ${late.join(", ")}`;
+  const hint = "They apply the change as soon as they are available. Run holdfast health to find the cause.";
+  throw new HoldfastError("outcome-unknown", {}, { message, hint });
+}

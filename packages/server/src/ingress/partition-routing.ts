@@ -1,0 +1,72 @@
+/** Forwards a request to the partition that owns its invocation or key. With one partition, every request is local. */
+
+import { placeOf, placeOfCall, type ObjectName } from "@holdfast/engine";
+import { IngressHeader, readQueueText } from "@holdfast/protocol";
+
+import type { EngineAccess } from "../engine/engine-access.ts";
+import { newRequestId, type Forwarded, type HttpRequest, type HttpResponse } from "../http/exchange.ts";
+import type { CallAddress } from "./addressing.ts";
+import type { IngressSettings } from "./ingress-settings.ts";
+
+type Exchange = {
+  readonly context: {
+    readonly engine: EngineAccess;
+    readonly settings: IngressSettings;
+    readonly principal: string | undefined;
+  };
+  readonly req: HttpRequest;
+  readonly res: HttpResponse;
+  /** Set if the body has already been read. */
+  readonly body?: Uint8Array | undefined;
+};
+
+/** Each of these functions returns false if the request belongs to this partition. */
+export function forwardById(exchange: Exchange, id: string): boolean {
+  return forwardTo(exchange, exchange.context.engine.tables.partitions.remoteOwnerOf(id));
+}
+
+export function forwardByKey(exchange: Exchange, name: ObjectName): boolean {
+  const { partitions } = exchange.context.engine.tables;
+  return forwardTo(exchange, partitions.remoteOwnerAt(placeOf(partitions.placement, name)));
+}
+
+/**
+ * A call that any partition can run stays here, because the connections are already spread. Such a send is spread by its
+ * request ID instead, because one connection can start any amount of work.
+ */
+export function forwardCall(
+  exchange: Exchange,
+  { service, handler, key, scope, mode }: CallAddress,
+  { idempotencyKey, delivery }: Pick<Forwarded, "delivery"> & { readonly idempotencyKey: string | undefined },
+): boolean {
+  const { context, req } = exchange;
+  const { tables } = context.engine;
+  if (tables.partitions.placement === undefined) return false;
+  const text = req.headers[IngressHeader.queue];
+  const read = typeof text === "string" ? readQueueText(text) : undefined;
+  // Invalid options are rejected later.
+  const queueing = typeof read === "string" ? undefined : read;
+  const requestId = req.forwarded?.requestId ?? newRequestId();
+  const place = placeOfCall(tables, { service, handler: handler.name, key, scope, idempotencyKey, queueing });
+  const owner = tables.partitions.remoteOwnerAt(place ?? (mode === "send" ? requestId : undefined));
+  return forwardTo(exchange, owner, { requestId, delivery });
+}
+
+export function forwardTo(
+  { context, req, res, body }: Exchange,
+  partition: number | undefined,
+  known?: Pick<Forwarded, "requestId" | "delivery">,
+): boolean {
+  const forward = partition === undefined ? undefined : context.settings.partitions?.[partition];
+  if (forward === undefined) return false;
+  const forwarded: Forwarded = {
+    requestId: known?.requestId ?? newRequestId(),
+    client: req.socket.remoteAddress,
+    isRepeated: false,
+    ...req.forwarded,
+    principal: context.principal,
+    delivery: known?.delivery,
+  };
+  forward(Object.assign(req, body === undefined ? { forwarded } : { forwarded, body }), res);
+  return true;
+}

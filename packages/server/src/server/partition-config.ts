@@ -1,0 +1,36 @@
+/** Derives the settings of one partition's process from those of the server. */
+
+import { COORDINATOR, type Placement } from "@holdfast/engine";
+
+import { identityKeyPath } from "../invoker/identity-key.ts";
+import type { Config, LoadedConfig } from "./config.ts";
+
+/** The settings that bound a whole server. Each process gets an equal part. */
+const DIVIDED = [
+  "retention.diskBudgetBytes",
+  "session.attemptsMax",
+  "ingress.connectionsMax",
+  "ingress.principalRateMax",
+  "ingress.authFailuresMax",
+] as const;
+
+/** `own` has the values that the supervisor determines, such as the partition's directory. */
+export function partitionConfig(
+  config: LoadedConfig,
+  { count, partition }: Placement,
+  own: Partial<Config>,
+): LoadedConfig {
+  const { values } = config;
+  return {
+    ...config,
+    // The supervisor has already logged them.
+    warnings: [],
+    values: {
+      ...values,
+      ...Object.fromEntries(DIVIDED.map((key) => [key, Math.ceil(values[key] / count)])),
+      "identity.keyFile": values["identity.keyFile"] || identityKeyPath(values.data),
+      ...(partition === COORDINATOR ? {} : { "outbox.url": "" }),
+      ...own,
+    },
+  };
+}

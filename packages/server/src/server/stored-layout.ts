@@ -1,0 +1,44 @@
+/** Determines the layout of a data directory, and creates it for a new one. */
+
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+
+import { evenLayout } from "@holdfast/engine";
+import { HoldfastError } from "@holdfast/protocol";
+import { readLayout, writeLayout, type StoredLayout } from "@holdfast/storage/data-directory";
+
+import type { LoadedConfig } from "./config.ts";
+
+/** Returns true if the settings or the data directory call for several partitions. */
+export function hasPartitions({ values }: LoadedConfig): boolean {
+  return values["partitions.count"] > 1 || readLayout(values.data) !== undefined;
+}
+
+/** The caller must hold the directory's lock. A setting that has its default accepts any stored value. */
+export function openLayout({ values, sources }: LoadedConfig): StoredLayout {
+  const { data, "partitions.count": count } = values;
+  const pinned = [...new Set(values["partitions.pinned"])].toSorted();
+  const stored = readLayout(data);
+  if (stored === undefined) {
+    if (["log", "checkpoint.db"].some((name) => existsSync(join(data, name))))
+      throw differs(data, "1 partition", `${count}`);
+    const layout = { ...evenLayout(count, pinned), generation: 1 };
+    writeLayout(data, layout);
+    return layout;
+  }
+  if (sources["partitions.count"] !== "default" && stored.count !== count)
+    throw differs(data, `${stored.count} partitions`, `${count}`);
+  if (sources["partitions.pinned"] !== "default" && !isDeepStrictEqual(stored.pinned, pinned))
+    throw differs(data, `the pinned services [${stored.pinned.join(", ")}]`, `[${pinned.join(", ")}]`);
+  return stored;
+}
+
+function differs(data: string, stored: string, wanted: string): HoldfastError {
+  const message = `The data in ${data} has ${stored}, but the settings specify ${wanted}`;
+  return new HoldfastError(
+    "config-invalid",
+    {},
+    { message, hint: "Remove the setting, or use a new data directory." },
+  );
+}

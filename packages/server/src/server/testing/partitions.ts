@@ -1,0 +1,98 @@
+/**
+ * Runs several partitions in the test's own process, which starts much faster than a supervisor. Each partition has its own
+ * ingress port, so that a test can choose which one receives a request.
+ */
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { createServer } from "node:net";
+
+import { connect } from "@holdfast/client";
+import { evenLayout, partitionOfId, partitionOfPlace } from "@holdfast/engine";
+import { serve } from "@holdfast/sdk";
+import { freePort, TemporaryDirectory } from "@holdfast/testkit";
+
+import { systemClock } from "../../base/clock.ts";
+import { PartitionPeers } from "../../cluster/partition-peers.ts";
+import { loadConfig } from "../config.ts";
+import { partitionConfig } from "../partition-config.ts";
+import { startServer } from "../server.ts";
+
+export async function servePartitions(t, services, settings = {}) {
+  const opened = new AsyncDisposableStack();
+  t.after(() => opened.disposeAsync());
+  const folder = opened.use(new TemporaryDirectory());
+  const config = loadConfig({ arguments: { data: folder.path, "partitions.count": 3, ...settings } });
+  const layout = evenLayout(config.values["partitions.count"], config.values["partitions.pinned"]);
+  const numbers = Array.from({ length: layout.count }, (_, number) => number);
+  const handlers = await serve({ services, port: await freePort(), log: () => {} });
+  opened.defer(() => handlers.close());
+  const secret = randomBytes(32);
+  const leaders = numbers.map(() => ({ leader: undefined, epoch: 0 }));
+  const [servers, peers, listeners, lines] = [[], [], [], []];
+  const listen = async (number: number, name: string): Promise<number> => {
+    const server = createServer((socket) => listeners[number].adopt(name, socket)).listen(0, "127.0.0.1");
+    await once(server, "listening");
+    opened.defer(() => void server.close());
+    return server.address().port;
+  };
+  const ingressPorts = await Promise.all(numbers.map((number) => listen(number, "ingress")));
+  const adminPort = await listen(0, "admin");
+  const announce = (number: number, leader): void => {
+    leaders[number] = leader;
+    for (const each of peers) each?.watchOf(number).update(leader);
+  };
+  const start = async (number: number): Promise<void> => {
+    const placement = { ...layout, partition: number };
+    const own = {
+      data: folder.file(String(number)),
+      "ingress.port": ingressPorts[number],
+      "admin.port": adminPort,
+    };
+    peers[number] = new PartitionPeers(placement, secret, systemClock);
+    for (const other of numbers) peers[number].watchOf(other).update(leaders[other]);
+    servers[number] = await startServer({
+      config: partitionConfig(config, placement, own),
+      onLog: (line) => lines.push(line),
+      partition: {
+        peers: peers[number],
+        epoch: leaders[number].epoch + 1,
+        onListening: (each) => (listeners[number] = each),
+        onLeader: (leader) => announce(number, leader),
+      },
+    });
+  };
+  const stop = async (number: number): Promise<void> => {
+    const server = servers[number];
+    servers[number] = undefined;
+    await server?.close();
+    peers[number]?.close();
+    announce(number, { ...leaders[number], leader: undefined });
+  };
+  opened.defer(async () => void (await Promise.all(numbers.map(stop))));
+  await Promise.all(numbers.map(start));
+  const { adminUrl } = servers[0];
+  const ingressUrls = servers.map(({ ingressUrl }) => ingressUrl);
+  const adminToken = config.values["admin.token"] || undefined;
+  /** One client for each partition's ingress. All of them use the same admin API. */
+  const clients = ingressUrls.map((url) => connect({ url, adminUrl, adminToken }));
+  await clients[0].admin.deployments.register({ url: handlers.url });
+  /** Returns an object key, workflow key or scope that belongs to a partition. */
+  const keyIn = (partition: number, prefix = "k"): string => {
+    for (let number = 0; ; number++)
+      if (partitionOfPlace(layout, prefix + number) === partition) return prefix + number;
+  };
+  const partitionOf = (id: string) => partitionOfId(layout, id);
+  return {
+    servers,
+    clients,
+    ingressUrls,
+    adminUrl,
+    handlers,
+    lines,
+    folder,
+    start,
+    stop,
+    keyIn,
+    partitionOf,
+  };
+}

@@ -1,0 +1,92 @@
+/** The program of a partition's process. It runs a server whose connections and settings come from the supervisor. */
+
+import type { Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { DirectoryLockedError } from "@holdfast/storage/data-directory";
+
+import { systemClock } from "../base/clock.ts";
+import { PartitionPeers } from "../cluster/partition-peers.ts";
+import type { Listeners } from "../server/listeners.ts";
+import type { RunningServer, ServerOptions } from "../server/running-server.ts";
+import { startServer } from "../server/server.ts";
+import type { FromProcess, ProcessFailure, StartMessage, ToProcess } from "./process-messages.ts";
+
+/** How long a start waits for the process of a previous supervisor to exit, and the retry interval, in ms. */
+const [LOCKED_MS, LOCKED_RETRY_MS] = [5_000, 50];
+
+/** Runs until the supervisor stops the process. `describe` prepares an error for the supervisor's report. */
+export function runPartitionProcess(describe: (error: unknown, data: string) => ProcessFailure): void {
+  let peers: PartitionPeers | undefined;
+  let listeners: Listeners | undefined;
+  const stopping = Promise.withResolvers<void>();
+  // Without a supervisor, the process has no ports. Exiting at once is as safe as any crash, and frees the data directory.
+  process.on("disconnect", () => process.exit(1));
+  // A terminal or a service manager signals all processes. The supervisor then stops this one.
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => undefined);
+
+  const run = async ({ config, placement, secret, epoch }: StartMessage): Promise<void> => {
+    const fail = (error: unknown): void => {
+      const failure = describe(error, config.values.data);
+      tell({ kind: "failed", failure });
+      process.exit(failure.exitCode);
+    };
+    peers = new PartitionPeers(placement, secret, systemClock);
+    try {
+      const server = await startWhenUnlocked({
+        config,
+        onFailed: fail,
+        onLog: (line) => tell({ kind: "log", line }),
+        partition: {
+          peers,
+          epoch,
+          onListening: (opened) => {
+            listeners = opened;
+            tell({ kind: "listening" });
+          },
+          onLeader: (leader) => tell({ kind: "leader", ...leader }),
+        },
+      });
+      tell({ kind: "ready", recovery: server.engine.recovery });
+      await stopping.promise;
+      await server.close();
+      process.exit(0);
+    } catch (error) {
+      fail(error);
+    }
+  };
+
+  process.on("message", (message: ToProcess, handle) => {
+    switch (message.kind) {
+      case "start":
+        void run(message);
+        return;
+      case "connection":
+        tell({ kind: "accepted" });
+        // The handle is missing if the process has no free file descriptor.
+        if (handle) listeners?.adopt(message.port, handle as Socket);
+        return;
+      case "leader":
+        peers?.watchOf(message.partition).update(message);
+        return;
+      case "stop":
+        stopping.resolve();
+    }
+  });
+  tell({ kind: "loaded" });
+}
+
+async function startWhenUnlocked(options: ServerOptions): Promise<RunningServer> {
+  for (const until = performance.now() + LOCKED_MS; ; await sleep(LOCKED_RETRY_MS)) {
+    try {
+      return await startServer(options);
+    } catch (error) {
+      if (!(error instanceof DirectoryLockedError) || performance.now() > until) throw error;
+    }
+  }
+}
+
+function tell(message: FromProcess): void {
+  // The send fails only if the supervisor has exited, in which case "disconnect" follows.
+  process.send?.(message, undefined, {}, () => undefined);
+}

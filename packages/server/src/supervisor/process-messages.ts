@@ -1,0 +1,45 @@
+/** The messages between the supervisor and the process of a partition. */
+
+import type { Placement } from "@holdfast/engine";
+
+import type { PartitionLeader } from "../cluster/partition-peers.ts";
+import type { LogLine } from "../logging/log-line.ts";
+import type { Recovery } from "../partition/processor.ts";
+import type { LoadedConfig } from "../server/config.ts";
+
+export type Port = "ingress" | "admin";
+
+export type StartMessage = {
+  readonly kind: "start";
+  readonly config: LoadedConfig;
+  readonly placement: Placement;
+  readonly secret: Uint8Array;
+  /** Counts the processes that the supervisor has started for this partition. */
+  readonly epoch: number;
+};
+
+export type ToProcess =
+  | StartMessage
+  /** Comes with a socket. The process responds with `accepted`. */
+  | { readonly kind: "connection"; readonly port: Port }
+  | ({ readonly kind: "leader"; readonly partition: number } & PartitionLeader)
+  | { readonly kind: "stop" };
+
+/** The reason why a process could not start or continue, as the command line reports it. */
+export type ProcessFailure = {
+  readonly error: string;
+  readonly message: string;
+  readonly hint?: string | undefined;
+  readonly exitCode: number;
+};
+
+export type FromProcess =
+  /** The process can receive messages. */
+  | { readonly kind: "loaded" }
+  /** The process can take connections. It holds their requests until it is ready. */
+  | { readonly kind: "listening" }
+  | { readonly kind: "ready"; readonly recovery: Recovery }
+  | { readonly kind: "accepted" }
+  | ({ readonly kind: "leader" } & PartitionLeader)
+  | { readonly kind: "log"; readonly line: LogLine }
+  | { readonly kind: "failed"; readonly failure: ProcessFailure };

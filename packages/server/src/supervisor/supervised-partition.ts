@@ -1,0 +1,181 @@
+/** The supervisor's handle to one partition. It starts the partition's process, and replaces a process that exits. */
+
+import { spawn, type ChildProcess } from "node:child_process";
+import type { Socket } from "node:net";
+
+import { EXIT_SOFTWARE_ERROR } from "../base/process-life.ts";
+import type { PartitionLeader } from "../cluster/partition-peers.ts";
+import type { LogLine } from "../logging/log-line.ts";
+import type { ServerLog } from "../logging/server-log.ts";
+import type { Recovery } from "../partition/processor.ts";
+import type { FromProcess, Port, ProcessFailure, StartMessage, ToProcess } from "./process-messages.ts";
+
+/** The delay before a restart doubles from the first value to the second, until a process has run for the third, in ms. */
+const [RESTART_MS_MIN, RESTART_MS_MAX, STABLE_MS] = [50, 10_000, 60_000];
+
+/** The command that calls `runPartitionProcess`. */
+export type PartitionProgram = { readonly file: string; readonly args: readonly string[] };
+
+/** A partition could not start. */
+export class PartitionStartError extends Error {
+  override readonly name = "PartitionStartError";
+  readonly failure: ProcessFailure;
+
+  constructor(partition: number, failure: ProcessFailure) {
+    super(`Partition ${partition}: ${failure.message}`);
+    this.failure = failure;
+  }
+}
+
+export type SupervisedParts = {
+  readonly program: PartitionProgram;
+  readonly start: Omit<StartMessage, "kind" | "epoch">;
+  readonly log: ServerLog;
+  readonly onLog: (line: LogLine) => void;
+  /** Called when the process needs the leaders of all partitions. */
+  readonly onLoaded: () => void;
+  readonly onLeader: () => void;
+  /** Called when `canAccept` has become true. */
+  readonly onFree: () => void;
+};
+
+export class SupervisedPartition {
+  readonly number: number;
+  /** Resolves when the first process is ready, and rejects if it exits before that. */
+  readonly started: Promise<Recovery>;
+  leader: PartitionLeader = { leader: undefined, epoch: 0 };
+  readonly #parts: SupervisedParts;
+  readonly #starting = Promise.withResolvers<Recovery>();
+  #child: ChildProcess | undefined;
+  #exited: Promise<void> = Promise.resolve();
+  #phase: "spawned" | "loaded" | "listening" | "ready" = "spawned";
+  #hasBeenReady = false;
+  #isStopping = false;
+  #epoch = 0;
+  #restartMs = RESTART_MS_MIN;
+  #restart: NodeJS.Timeout | undefined;
+  /** Ends the handover of a connection. Only one is in progress, so that a frozen process holds up only one client. */
+  #endHandover: ((isAccepted: boolean) => void) | undefined;
+
+  constructor(parts: SupervisedParts) {
+    this.#parts = parts;
+    this.number = parts.start.placement.partition;
+    this.started = this.#starting.promise;
+    this.#spawn();
+  }
+
+  get pid(): number | undefined {
+    return this.#child?.pid;
+  }
+
+  get isReady(): boolean {
+    return this.#phase === "ready";
+  }
+
+  get canAccept(): boolean {
+    return (this.#phase === "listening" || this.isReady) && this.#endHandover === undefined;
+  }
+
+  /** Passes a connection to the process. Calls `giveBack` if the process exits before it has taken the connection. */
+  accept(port: Port, socket: Socket, giveBack: () => void): void {
+    this.#endHandover = (isAccepted) => {
+      this.#endHandover = undefined;
+      // This closes only the supervisor's descriptor.
+      if (isAccepted) socket.destroy();
+      else giveBack();
+    };
+    this.#child?.send(
+      { kind: "connection", port } satisfies ToProcess,
+      socket,
+      { keepOpen: true },
+      () => undefined,
+    );
+  }
+
+  tell(message: ToProcess): void {
+    // The send fails only if the process has exited.
+    if (this.#phase !== "spawned") this.#child?.send(message, () => undefined);
+  }
+
+  /** Stops the process gracefully if it is ready, and kills it if it is not, or if it takes longer than `ms`. */
+  async stop(ms: number): Promise<void> {
+    this.#isStopping = true;
+    clearTimeout(this.#restart);
+    this.tell({ kind: "stop" });
+    const timer = setTimeout(() => this.#child?.kill("SIGKILL"), this.isReady ? ms : 0);
+    await this.#exited;
+    clearTimeout(timer);
+  }
+
+  #spawn(): void {
+    const { file, args } = this.#parts.program;
+    const child = spawn(file, args, {
+      stdio: ["ignore", "ignore", "inherit", "ipc"],
+      serialization: "advanced",
+      windowsHide: true,
+    });
+    const spawnedAt = performance.now();
+    const exited = Promise.withResolvers<void>();
+    let failure: ProcessFailure | undefined;
+    this.#child = child;
+    this.#exited = exited.promise;
+    child.on("message", (message: FromProcess) => {
+      if (message.kind === "failed") failure = message.failure;
+      else this.#receive(message);
+    });
+    child.on("error", (error) => (failure ??= exitFailure(`could not be started: ${error.message}`)));
+    child.on("close", (code, signal) => {
+      if (performance.now() - spawnedAt > STABLE_MS) this.#restartMs = RESTART_MS_MIN;
+      this.#onExit(failure ?? exitFailure(`exited with ${signal ?? `code ${code}`}`));
+      exited.resolve();
+    });
+  }
+
+  #receive(message: Exclude<FromProcess, { readonly kind: "failed" }>): void {
+    const parts = this.#parts;
+    switch (message.kind) {
+      case "loaded":
+        this.#phase = "loaded";
+        this.tell({ kind: "start", ...parts.start, epoch: ++this.#epoch });
+        return parts.onLoaded();
+      case "listening":
+        this.#phase = "listening";
+        return parts.onFree();
+      case "ready":
+        this.#phase = "ready";
+        if (this.#hasBeenReady) this.#write("info", "partition-restarted", "is ready again");
+        this.#hasBeenReady = true;
+        this.#starting.resolve(message.recovery);
+        return parts.onFree();
+      case "accepted":
+        this.#endHandover?.(true);
+        return parts.onFree();
+      case "leader":
+        this.leader = { leader: message.leader, epoch: message.epoch };
+        return parts.onLeader();
+      case "log":
+        return parts.onLog(message.line);
+    }
+  }
+
+  #onExit(failure: ProcessFailure): void {
+    this.#child = undefined;
+    this.#phase = "spawned";
+    this.leader = { ...this.leader, leader: undefined };
+    this.#endHandover?.(false);
+    this.#starting.reject(new PartitionStartError(this.number, failure));
+    if (this.#isStopping || !this.#hasBeenReady) return;
+    this.#parts.onLeader();
+    this.#write("error", "partition-stopped", `has stopped, and will be restarted: ${failure.message}`);
+    this.#restart = setTimeout(() => this.#spawn(), this.#restartMs);
+    this.#restartMs = Math.min(2 * this.#restartMs, RESTART_MS_MAX);
+  }
+
+  #write(level: "info" | "error", kind: string, text: string): void {
+    this.#parts.log.write(level, kind, `Partition ${this.number} ${text}`, { partition: this.number });
+  }
+}
+
+function exitFailure(what: string): ProcessFailure {
+  return { error: "partition-failed", message: `Its process ${what}`, exitCode: EXIT_SOFTWARE_ERROR };
+}
