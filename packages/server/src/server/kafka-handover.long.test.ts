@@ -135,7 +135,7 @@ describe("the start of a Kafka subscription", { skip: lacksKafka() }, () => {
     await produce(3);
     await reset(topic, topic, 3n);
     await setReachable(true);
-    const { detail } = await create();
+    const detail = await create();
     assert.match((await detail()).failures[0].message, /changed to 3.*another installation/);
     await expectInputs(1, 2, 3);
   });
