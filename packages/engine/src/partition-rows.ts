@@ -38,7 +38,8 @@ export type Requester = {
 /** Submits a call or a send. The sender has validated it, so the receiver never rejects it. */
 export type InvokeMessage = {
   readonly kind: "invoke";
-  readonly requester: Requester;
+  /** Absent if the sender is not a handler. Such a message gets no `reply`. See `rules/remote-starts.ts`. */
+  readonly requester?: Requester | undefined;
   readonly id: string;
   readonly target: Target;
   /** The encoded Input command. */

@@ -19,6 +19,7 @@ import { rescheduleResult } from "./attempt-messages/reschedule.ts";
 export function serveInvoke(fold: Fold, from: number, message: InvokeMessage, reservedId?: string): void {
   const { tables } = fold;
   const { requester } = message;
+  if (requester === undefined) return void submitRemote(fold, message, reservedId);
   const joined = message.joins === undefined ? undefined : tables.invocations.get(message.joins);
   const { kind, row } =
     joined === undefined ? submitRemote(fold, message, reservedId) : { kind: "joined", row: joined };

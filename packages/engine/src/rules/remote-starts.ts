@@ -1,0 +1,16 @@
+/** Starts invocations in other partitions for senders that are not handlers. */
+import type { Fold } from "./fold.ts";
+import { sendMessage } from "./partition-outbox.ts";
+import type { Submission } from "./submit.ts";
+
+/**
+ * Sends a submission to the partition that owns its ID, which submits it exactly once and does not reply. Returns false if
+ * the ID is local, in which case the caller must submit it. The caller checks `refuseFullOutbox` when it accepts the work.
+ */
+export function forwardSubmission(fold: Fold, submission: Submission): boolean {
+  const to = fold.tables.partitions.remoteOwnerOf(submission.id);
+  if (to === undefined) return false;
+  const { input: bytes, ...fields } = submission;
+  sendMessage(fold, to, { kind: "invoke", ...fields, bytes });
+  return true;
+}
