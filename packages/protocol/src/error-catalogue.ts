@@ -262,6 +262,12 @@ export const errorCatalogue = {
     message: "Partition {partition} did not respond",
     hint: "A change may still have taken effect. Run holdfast health to find the cause, and then retry.",
   },
+  "partitions-unsupported": {
+    status: 501,
+    source: "admin",
+    message: "{what} is not available on a server with several partitions",
+    hint: "Nothing was changed. Use this feature on a server that has one partition.",
+  },
   "outcome-unknown": {
     status: 503,
     source: "ingress",

@@ -28,6 +28,7 @@ test("every entry follows the style rules", () => {
       "shutting-down",
       "outcome-unknown",
       "partition-unavailable",
+      "partitions-unsupported",
       "disk-full",
       "internal-error",
       "document-unreadable",

@@ -16,6 +16,7 @@ import type { PackedBackup } from "@holdfast/storage/backup";
 
 import type { Alerts } from "../alerts/alerts.ts";
 import type { EngineHistory } from "../history/engine-history.ts";
+import type { HttpHandler } from "../http/exchange.ts";
 import type { ReceiveBudget } from "../http/receive-budget.ts";
 import type { Kafka } from "../kafka/kafka.ts";
 import type { Sample } from "../metrics/sample.ts";
@@ -86,6 +87,8 @@ export type AdminSettings = {
     /** Returns the unreachable deployments, including those that no attempt has tried to reach. */
     away(): ReadonlySet<string>;
   };
+  /** The handlers that forward a request to each partition. Absent if there is only one. */
+  readonly forwarders?: readonly HttpHandler[] | undefined;
   /** Creates a backup. Absent if backups are not available. */
   readonly backup?: () => Promise<PackedBackup>;
   /** Aborts when the server closes, before in-flight requests are dropped. */

@@ -51,6 +51,8 @@ import { getQueue, listObjects } from "./objects.ts";
 import { changeAction, mayChange, refusedAction } from "./operator-actions.ts";
 import { sendToHandler } from "./operator-sends.ts";
 import { addressOf, identifier, reasonOf, type Operator } from "./operators.ts";
+import { servePartition } from "./partitions/procedures.ts";
+import { forwardToOwner } from "./partitions/routing.ts";
 import { completePromise, getPromise, listPromises } from "./promises.ts";
 import { answerQuery } from "./query-route.ts";
 import { resumeRestarts } from "./restart/sliced-restart.ts";
@@ -199,6 +201,7 @@ export function createAdmin(
     onDefect,
   };
   resumeRestarts(engine, onDefect);
+  servePartition({ ...scope, engine });
   const identify = identifier(settings.token, settings.tokens ?? []);
   return (req, res) => {
     let form: Form = "ours";
@@ -230,7 +233,7 @@ export function createAdmin(
       path = segments;
       if (versionedPath(segments) !== undefined) form = "restate";
       const found = findRoute(method, segments);
-      const { handler, params } = found;
+      const { params } = found;
       form = found.form;
       requireRole(identity, roleFor(found.operation, query));
       const theirs = mayChange(method, segments)
@@ -239,7 +242,7 @@ export function createAdmin(
       const limit = { bytesMax: settings.bodyBytesMax, name: "admin.bodyBytesMax", budget: settings.budget };
       const withBody = (body: Uint8Array): void => {
         const who = { engine: theirs, operator: known, onRefused };
-        answer(handler, { ...scope, ...who, req, res, params, query, body }).catch(refuse);
+        answer(found, { ...scope, ...who, req, res, params, query, body }).catch(refuse);
       };
       readBody(req, limit, withBody, refuse);
     } catch (error) {
@@ -282,7 +285,8 @@ function unknownVersion(version: string | undefined): RestateRefusal {
   return new RestateRefusal(400, `Unsupported admin API version ${version}; supported versions: ${known}`);
 }
 
-async function answer(route: AdminRoute, exchange: AdminExchange): Promise<void> {
+async function answer({ handler: route, operation }: FoundRoute, exchange: AdminExchange): Promise<void> {
+  if (exchange.engine.partitions !== undefined && (await forwardToOwner(operation, exchange))) return;
   const needsInspection = exchange.engine.bodies.isLarge(exchange.body.length) && !PAYLOAD_ROUTES.has(route);
   const answered = await route(needsInspection ? await withInspection(exchange) : exchange);
   // The route has written the response itself.

@@ -171,6 +171,7 @@ export async function serveOperators(
       ...adminSettings(engine, config, listeners.ingressUrl),
       limits: limitsOf(config).filter(({ configKey }) => shows(configKey)),
       config: configEntries(config).filter(({ key }) => shows(key)),
+      forwarders: forwardersOf(parts, "admin"),
       budget,
       queries,
       history,

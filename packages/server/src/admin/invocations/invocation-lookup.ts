@@ -4,7 +4,9 @@ import type { Invocation } from "@holdfast/engine";
 import { HoldfastError, parseInvocationId } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
+import type { Procedure } from "../../engine/partition-calls.ts";
 import { wholeDeploymentId } from "../deployments/deployment-lookup.ts";
+import { gather } from "../partitions/gather.ts";
 import type { ReadFilter } from "./invocation-search.ts";
 import { targetText } from "./invocation-view.ts";
 
@@ -23,20 +25,38 @@ export function requireInvocation(engine: EngineAccess, given: string): Readonly
     if (row === undefined) throw new HoldfastError("invocation-not-found", { invocationId });
     return row;
   }
-  // Scan in id order, which is indexed. Finding the newest would require reading every row with this prefix, and the ids of
-  // plain calls made within minutes of each other share a prefix.
-  const rows = engine.tables.invocations
-    .scan(given, `${given}\uffff`, CANDIDATES_SHOWN + 1)
-    .map(([, found]) => found);
-  const [row, other] = rows;
-  if (row === undefined) throw new HoldfastError("invocation-not-found", { invocationId });
-  if (other === undefined) return row;
+  return requireInvocation(engine, onlyCandidate(given, candidatesOf(engine, given)));
+}
+
+type Candidate = { readonly id: string; readonly target: string; readonly status: string };
+
+export const CANDIDATES: Procedure<string, readonly Candidate[]> = { name: "admin.candidates" };
+
+/**
+ * Scans in id order, which is indexed. Finding the newest would require reading every row with this prefix, and the ids of
+ * plain calls made within minutes of each other share a prefix.
+ */
+export function candidatesOf({ tables }: EngineAccess, prefix: string): readonly Candidate[] {
+  return tables.invocations
+    .scan(prefix, `${prefix}\uffff`, CANDIDATES_SHOWN + 1)
+    .map(([, { id, target, status }]) => ({ id, target: targetText(target), status }));
+}
+
+function onlyCandidate(prefix: string, candidates: readonly Candidate[]): string {
+  const [first, other] = candidates;
+  if (first === undefined) throw new HoldfastError("invocation-not-found", { invocationId: prefix });
+  if (other === undefined) return first.id;
   throw new HoldfastError("invocation-id-ambiguous", {
-    prefix: given,
-    candidates: rows
-      .slice(0, CANDIDATES_SHOWN)
-      .map(({ id, target, status }) => ({ id, target: targetText(target), status })),
+    prefix,
+    candidates: candidates.slice(0, CANDIDATES_SHOWN),
   });
+}
+
+/** Expands an id prefix by searching all partitions. Any other text, and a prefix without a match, is left unchanged. */
+export async function resolveInvocationId(engine: EngineAccess, given: string): Promise<string> {
+  if (engine.partitions === undefined || given.length >= ID_LENGTH || !PREFIX.test(given)) return given;
+  const found = (await gather(engine.partitions, CANDIDATES, given)).flat();
+  return found.length === 0 ? given : onlyCandidate(given, found);
 }
 
 /** Expands id prefixes to full ids. A prefix without a match is left unchanged, and matches nothing. */

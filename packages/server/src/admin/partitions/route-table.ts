@@ -1,0 +1,161 @@
+/**
+ * Defines which partition serves each route of Holdfast's and Restate's admin API, if there are several. Partition 0 receives
+ * every request. A test verifies that every route is listed.
+ */
+
+export type Routing =
+  /** Forwarded to the owner of the invocation or awakeable in the parameter `id`. */
+  | "invocation"
+  | "awakeable"
+  /** Forwarded to the owner of the object or workflow key in the path, or in the body. */
+  | "key"
+  | "key-in-body"
+  /** Served by partition 0, which has all of the data. */
+  | "coordinator"
+  /** Served by partition 0, and the route itself involves the other partitions. */
+  | "merged"
+  /** Rejected, because partition 0 alone would give a wrong or partial response. */
+  | "unavailable";
+
+const ROUTINGS: Readonly<Record<string, Routing>> = {
+  // The server
+  "GET /health": "coordinator",
+  "GET /metrics": "unavailable",
+  "GET /counts": "unavailable",
+  "GET /changes": "coordinator",
+  "GET /search": "unavailable",
+  "GET /audit": "unavailable",
+  "GET /config": "coordinator",
+  "GET /limits": "coordinator",
+  "GET /version": "coordinator",
+  "GET /whoami": "coordinator",
+  "GET /openapi": "coordinator",
+
+  // Invocations
+  "GET /invocations": "unavailable",
+  "GET /invocations/count": "unavailable",
+  "GET /invocations/failures": "unavailable",
+  "GET /decisions": "unavailable",
+  "GET /invocations/bulk": "unavailable",
+  "POST /invocations/bulk": "unavailable",
+  "GET /invocations/bulk/{id}": "unavailable",
+  "DELETE /invocations/bulk/{id}": "unavailable",
+  "POST /internal/invocations_batch_operations/{change}": "unavailable",
+  "GET /invocations/{id}/tree": "unavailable",
+  "GET /invocations/{id}": "invocation",
+  "GET /invocations/{id}/step-output": "invocation",
+  "GET /invocations/{id}/journal": "invocation",
+  "GET /invocations/{id}/journal/{index}": "invocation",
+  "DELETE /invocations/{id}": "invocation",
+  "POST /invocations/{id}/{action}": "invocation",
+  "PATCH /invocations/{id}/{action}": "invocation",
+  "PATCH /invocations/{id}/cancel": "invocation",
+  "PATCH /invocations/{id}/kill": "invocation",
+  "PATCH /invocations/{id}/purge": "invocation",
+  "PATCH /invocations/{id}/purge-journal": "invocation",
+  "PATCH /invocations/{id}/pause": "invocation",
+  "PATCH /invocations/{id}/resume": "invocation",
+  "PATCH /invocations/{id}/restart-as-new": "invocation",
+  "POST /awakeables/{id}/{verb}": "awakeable",
+
+  // Objects and workflows
+  "GET /objects": "unavailable",
+  "GET /services/{service}/state": "unavailable",
+  "POST /services/{service}/state": "key-in-body",
+  "GET /services/{service}/state/{key}": "key",
+  "PUT /services/{service}/state/{key}": "key",
+  "PATCH /services/{service}/state/{key}": "key",
+  "DELETE /services/{service}/state/{key}": "key",
+  "GET /services/{service}/queue/{key}": "key",
+  "GET /services/{service}/promises/{key}": "key",
+  "GET /services/{service}/promises/{key}/{name}": "key",
+  "POST /services/{service}/promises/{key}/{name}/{verb}": "key",
+
+  // Operator sends
+  "POST /services/{service}/handlers/{handler}/send": "unavailable",
+
+  // Tags and service definitions
+  "GET /tags": "coordinator",
+  "PUT /tags": "coordinator",
+  "DELETE /tags": "coordinator",
+  "PATCH /services/{service}": "coordinator",
+  "GET /services/{service}/openapi": "coordinator",
+  "GET /services/{service}/handlers": "coordinator",
+  "GET /services/{service}/handlers/{handler}": "coordinator",
+  "POST /internal/services/{service}/serdes/{direction}/{serde}": "coordinator",
+
+  // Deployments and releases
+  "POST /deployments": "coordinator",
+  "POST /deployments/{id}/activate": "coordinator",
+  "GET /deployments": "unavailable",
+  "GET /deployments/since": "unavailable",
+  "GET /deployments/unserved": "unavailable",
+  "GET /deployments/{id}": "unavailable",
+  "PATCH /deployments/{id}": "unavailable",
+  "DELETE /deployments/{id}": "unavailable",
+  "POST /deployments/bulk-delete": "unavailable",
+  "GET /services": "unavailable",
+  "GET /services/{service}": "unavailable",
+  "GET /services/{service}/releases": "unavailable",
+  "POST /services/{service}/roll-back": "unavailable",
+  "POST /check": "unavailable",
+  "POST /journals": "unavailable",
+
+  // Incidents and history
+  "GET /incidents": "unavailable",
+  "GET /incidents/{id}": "unavailable",
+  "POST /incidents/{id}/acknowledge": "unavailable",
+  "POST /incidents/{id}/unacknowledge": "unavailable",
+  "POST /alerts/test": "coordinator",
+  "GET /history": "unavailable",
+
+  // Limit rules
+  "GET /limits/rules": "unavailable",
+  "PUT /limits/rules": "unavailable",
+  "DELETE /limits/rules": "unavailable",
+  "POST /limits/rules/pause": "unavailable",
+  "POST /limits/rules/resume": "unavailable",
+  "POST /limits/rules/bulk-delete": "unavailable",
+
+  // SQL
+  "POST /query": "unavailable",
+
+  // Backups
+  "GET /backup": "unavailable",
+
+  // The cluster
+  "GET /cluster": "unavailable",
+  "POST /cluster/hand-over": "unavailable",
+  "GET /cluster-health": "coordinator",
+
+  // Schedules
+  "GET /schedules": "coordinator",
+  "POST /schedules": "coordinator",
+  "GET /schedules/{name}": "coordinator",
+  "PATCH /schedules/{name}": "coordinator",
+  "DELETE /schedules/{name}": "coordinator",
+  "POST /schedules/{name}/pause": "coordinator",
+  "POST /schedules/{name}/resume": "coordinator",
+  "POST /schedules/{name}/run": "coordinator",
+  "POST /schedules/{name}/backfill": "coordinator",
+
+  // Kafka
+  "GET /subscriptions": "coordinator",
+  "POST /subscriptions": "coordinator",
+  "GET /subscriptions/{id}": "coordinator",
+  "DELETE /subscriptions/{id}": "coordinator",
+  "GET /kafka-clusters": "coordinator",
+  "POST /kafka-clusters": "coordinator",
+  "GET /kafka-clusters/{name}": "coordinator",
+  "PATCH /kafka-clusters/{name}": "coordinator",
+  "DELETE /kafka-clusters/{name}": "coordinator",
+
+  // Routes that reject every request
+  "POST /vqueues/{id}/pause": "coordinator",
+  "POST /vqueues/{id}/resume": "coordinator",
+};
+
+/** Returns undefined if the route is not listed. `operation` has the format of `Router.operations`. */
+export function routingOf(operation: string): Routing | undefined {
+  return ROUTINGS[operation.replace(/ \/v\d+(?=\/)/, " ")];
+}

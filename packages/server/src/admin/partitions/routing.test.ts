@@ -1,0 +1,60 @@
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { it } from "node:test";
+
+import { object } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
+
+import { servePartitions } from "../../server/testing/partitions.ts";
+import { adminRoutes } from "../admin.ts";
+import { restateRoutes } from "../restate/routes.ts";
+import { routingOf } from "./route-table.ts";
+
+const box = object("box", { wait: async (ctx) => await ctx.awakeable().promise });
+const pinned = object("pinned", { get: async (ctx) => await ctx.state.get("n") });
+
+it("classifies every route", () => {
+  const operations = [...adminRoutes.operations, ...restateRoutes.operations];
+  assert.deepEqual(
+    operations.filter((operation) => routingOf(operation) === undefined),
+    [],
+  );
+});
+
+it("forwards requests to the owner of an invocation, awakeable or key, as the same operator", async (t) => {
+  const digest = createHash("sha256").update("ada-token").digest("hex");
+  const { adminUrl, ingressUrls, keyIn, servers } = await servePartitions(t, [box, pinned], {
+    "admin.token": "a-token-that-is-long-enough",
+    "admin.tokens": [`ada:operator=${digest}`],
+    "partitions.pinned": ["pinned"],
+  });
+  const admin = async (method: string, path: string, body?: unknown) => {
+    const headers = { authorization: "Bearer ada-token", "content-type": "application/json" };
+    const response = await fetch(adminUrl + path, { method, headers, body: JSON.stringify(body) });
+    const text = await response.text();
+    assert.ok(response.ok, text);
+    return text === "" ? undefined : JSON.parse(text);
+  };
+  const sent = await fetch(`${ingressUrls[0]}/box/${keyIn(2)}/wait/send`, { method: "POST" });
+  const { invocationId: id } = await sent.json();
+  const awakeable = await until(
+    async () => (await admin("GET", `/invocations/${id.slice(0, 20)}`)).decisions?.[0].awakeable ?? false,
+  );
+  await admin("POST", `/awakeables/${awakeable}/resolve`, 7);
+  await until(async () => (await admin("GET", `/invocations/${id}`)).status === "completed");
+  const [[, { text }]] = servers[2].engine.tables.documents
+    .scan("", "\uffff", 100)
+    .filter(([key]) => key.includes("audit/"));
+  assert.match(text, /"name":"ada".*"from":"127\.0\.0\.1"/);
+
+  await admin("PUT", `/services/box/state/${keyIn(1)}?scope=${keyIn(2)}`, { entries: { n: 1 } });
+  assert.equal(
+    servers[2].engine.tables.objects.scan("box", "boy", 10).filter(([, row]) => row.state.size > 0).length,
+    1,
+  );
+  for (const key of [keyIn(0), keyIn(1), keyIn(2)]) {
+    await admin("POST", "/services/pinned/state", { object_key: key, new_state: { n: [55] } });
+    assert.equal(await (await fetch(`${ingressUrls[0]}/pinned/${key}/get`, { method: "POST" })).json(), 7);
+    assert.deepEqual((await admin("GET", `/services/pinned/state/${key}`)).entries, { n: 7 });
+  }
+});
