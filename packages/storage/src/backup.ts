@@ -1,10 +1,12 @@
 /** Creates and restores backups of data directories. */
 export {
   BackupDamagedError,
+  type BackupFile,
   type BackupManifest,
   BackupVersionError,
   packBackup,
   type PackedBackup,
+  partitionFileName,
   unpackBackup,
 } from "./backup/archive.ts";
 export { DirectoryMovedError, forgetMoved, hasMoved, noteMoved } from "./moved-directory.ts";

@@ -17,7 +17,18 @@ import { SqliteStore } from "./store/sqlite-store.ts";
 
 export { DirectoryLockedError } from "./directory-lock.ts";
 export { DirectoryObstructedError, requireNoObstacle } from "./directory-obstacles.ts";
-export { partitionDirectory, readLayout, writeLayout, type StoredLayout } from "./partition-layout.ts";
+export {
+  createLayout,
+  partitionDirectories,
+  partitionDirectory,
+  readLayout,
+  requireLayoutFile,
+  requireOnePartition,
+  requirePartitionData,
+  writeLayout,
+  writePlaceholder,
+  type StoredLayout,
+} from "./partition-layout.ts";
 
 const FILE_MODE = 0o600;
 /**

@@ -22,7 +22,10 @@ import { pathToFileURL } from "node:url";
 import { crc32 } from "node:zlib";
 
 import {
+  checkLinks,
   checkTables,
+  linkEndsOf,
+  type LinkEnds,
   decodeRecords,
   RecordVersionError,
   Partition,
@@ -38,6 +41,13 @@ import { inspectLog, type LogInspection } from "./log/inspect.ts";
 import { readBatches } from "./log/log-reader.ts";
 import { NodeDisk } from "./log/node-disk.ts";
 import { requireNotMoved } from "./moved-directory.ts";
+import {
+  partitionDirectories,
+  readLayout,
+  requireLayoutFile,
+  requirePartitionData,
+  type StoredLayout,
+} from "./partition-layout.ts";
 import { messageOf } from "./store/store-damage.ts";
 import { StoreRows } from "./store/store-rows.ts";
 import { requireFormat } from "./store/store-schema.ts";
@@ -70,6 +80,16 @@ export type DataDirectoryReport = {
   readonly tables: TableReport | undefined;
   /** All problems, worst first. If empty, nothing that was acknowledged is lost. */
   readonly problems: readonly string[];
+  /** Set if the data has several partitions. `tables` and `problems` then cover all of them, and `store` and `log` describe the first. */
+  readonly partitions?: readonly DataDirectoryReport[];
+};
+
+const MISSING_STORE: StoreInspection = {
+  exists: false,
+  format: STORE_VERSION,
+  isOlder: false,
+  appliedPosition: 0,
+  damage: [],
 };
 
 const NO_STORE: OpenedStore = {
@@ -86,6 +106,69 @@ const NO_STORE: OpenedStore = {
  */
 export async function inspectDataDirectory(directory: string): Promise<DataDirectoryReport> {
   requireNoObstacle(directory);
+  requireLayoutFile(directory);
+  const layout = readLayout(directory);
+  return layout === undefined ? inspectPartition(directory) : inspectPartitions(directory, layout);
+}
+
+async function inspectPartitions(directory: string, stored: StoredLayout): Promise<DataDirectoryReport> {
+  const { generation: _generation, ...layout } = stored;
+  const lock = isWritable(directory) ? await tryLock(directory) : NO_LOCK;
+  try {
+    const partitions: DataDirectoryReport[] = [];
+    const ends = new Map<number, LinkEnds>();
+    for (const [partition, path] of partitionDirectories(directory, stored).entries()) {
+      const problems: string[] = [];
+      attempt(problems, "The directory cannot be read", () => requirePartitionData(path));
+      partitions.push(
+        problems.length === 0
+          ? await inspectPartition(path, (tables) => ends.set(partition, linkEndsOf(tables)))
+          : {
+              directory: path,
+              inUseBy: undefined,
+              store: MISSING_STORE,
+              log: undefined,
+              tables: undefined,
+              problems,
+            },
+      );
+    }
+    const { store = MISSING_STORE, log } = partitions[0] ?? {};
+    const inUseBy = lock.inUseBy ?? partitions.find((each) => each.inUseBy !== undefined)?.inUseBy;
+    const problems = [
+      ...partitions.flatMap((each, partition) =>
+        each.problems.map((text) => `Partition ${partition}: ${text}`),
+      ),
+      ...checkLinks(layout, ends),
+    ];
+    return { directory, inUseBy, store, log, tables: sumOf(partitions), problems, partitions };
+  } finally {
+    await lock.release();
+  }
+}
+
+function sumOf(partitions: readonly DataDirectoryReport[]): TableReport | undefined {
+  const reports = partitions.flatMap(({ tables }) => tables ?? []);
+  if (reports.length < partitions.length) return undefined;
+  const sum = (field: Exclude<keyof TableReport, "byStatus" | "problems">): number =>
+    reports.reduce((total, each) => total + each[field], 0);
+  const byStatus: Record<string, number> = {};
+  for (const [status, count] of reports.flatMap((each) => Object.entries(each.byStatus)))
+    byStatus[status] = (byStatus[status] ?? 0) + count;
+  return {
+    invocations: sum("invocations"),
+    byStatus,
+    objects: sum("objects"),
+    timers: sum("timers"),
+    journalEntries: sum("journalEntries"),
+    problems: reports.flatMap(({ problems }) => problems),
+  };
+}
+
+async function inspectPartition(
+  directory: string,
+  onTables?: (tables: Tables) => void,
+): Promise<DataDirectoryReport> {
   const logDirectory = join(directory, "log");
   const hasStore = existsSync(join(directory, CHECKPOINT_FILE));
   const tailWitness = readLogPosition(directory);
@@ -115,7 +198,7 @@ export async function inspectDataDirectory(directory: string): Promise<DataDirec
       rows === undefined || log === undefined
         ? undefined
         : attempt(problems, "The tables cannot be rebuilt", () =>
-            rebuildTables({ rows, appliedPosition }, log, logDirectory),
+            rebuildTables({ rows, appliedPosition }, log, logDirectory, onTables),
           );
     for (const { subject, problem } of tables?.problems ?? []) problems.push(`${subject} ${problem}`);
     const inspection: StoreInspection = {
@@ -252,6 +335,7 @@ function rebuildTables(
   store: { readonly rows: RowSource; readonly appliedPosition: number },
   log: LogInspection,
   logDirectory: string,
+  onTables: ((tables: Tables) => void) | undefined,
 ): TableReport {
   const tables = new Tables(store.rows);
   const partition = new Partition(tables);
@@ -269,5 +353,6 @@ function rebuildTables(
   for (const { payload } of batches) {
     for (const record of decodeRecords(payload)) partition.apply(record);
   }
+  onTables?.(tables);
   return checkTables(tables);
 }

@@ -3,22 +3,43 @@
  * The file is replaced atomically, so it always names one complete generation of those directories.
  */
 
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 
 import type { Layout } from "@holdfast/engine";
 
+import { giveToOwner } from "./directory-lock.ts";
 import { DirectoryObstructedError } from "./directory-obstacles.ts";
 import { NodeDisk } from "./log/node-disk.ts";
+import { APPLICATION_ID } from "./store/store-tables.ts";
 
-const LAYOUT_FILE = "partitions.json";
+export const LAYOUT_FILE = "partitions.json";
+const STORE_FILE = "checkpoint.db";
+/** The store format of the placeholder. No version opens a store with this format. */
+const PLACEHOLDER_FORMAT = 1_000_000;
 const FORMAT = 1;
 const FILE_MODE = 0o600;
 
 export type StoredLayout = Layout & { readonly generation: number };
 
+export function generationName(generation: number): string {
+  return `partitions-${generation}`;
+}
+
+/** Returns the names of all generations in a directory, including incomplete and replaced ones. */
+export function generationsIn(directory: string): string[] {
+  return existsSync(directory) ? readdirSync(directory).filter((name) => /^partitions-\d+$/.test(name)) : [];
+}
+
 export function partitionDirectory(directory: string, generation: number, partition: number): string {
-  return join(directory, `partitions-${generation}`, String(partition));
+  return join(directory, generationName(generation), String(partition));
+}
+
+export function partitionDirectories(directory: string, { generation, count }: StoredLayout): string[] {
+  return Array.from({ length: count }, (_, partition) =>
+    partitionDirectory(directory, generation, partition),
+  );
 }
 
 /** Returns undefined if the directory has one partition, or does not exist. */
@@ -46,13 +67,60 @@ export function writeLayout(directory: string, layout: StoredLayout): void {
     mode: FILE_MODE,
     flush: true,
   });
+  moveIntoPlace(directory, path);
+}
+
+function moveIntoPlace(directory: string, path: string): void {
+  giveToOwner(`${path}.new`, directory);
   const disk = new NodeDisk();
   disk.rename(`${path}.new`, path);
   disk.syncDirectory(directory);
 }
 
+/** Creates the partitions of a new directory. They exist before the layout does, so a missing one is always an error. */
+export function createLayout(directory: string, layout: StoredLayout): void {
+  requireLayoutFile(directory);
+  for (const path of partitionDirectories(directory, layout)) new NodeDisk().makeDirectory(join(path, "log"));
+  writeLayout(directory, layout);
+}
+
+/**
+ * Replaces the store in the root directory with an empty placeholder. Released versions do not know the layout file and
+ * would start without any data, but they all reject a store whose format they do not know.
+ */
+export function writePlaceholder(directory: string): void {
+  const path = join(directory, STORE_FILE);
+  writeFileSync(`${path}.new`, "", { mode: FILE_MODE });
+  const database = new DatabaseSync(`${path}.new`);
+  database.exec(`PRAGMA application_id = ${APPLICATION_ID}; PRAGMA user_version = ${PLACEHOLDER_FORMAT}`);
+  database.close();
+  for (const ending of ["-wal", "-shm"]) rmSync(path + ending, { force: true });
+  moveIntoPlace(directory, path);
+}
+
+/** Rejects a directory without a layout file that has partitions with data, and no log of its own. */
+export function requireLayoutFile(directory: string): void {
+  const [path, log] = [join(directory, LAYOUT_FILE), join(directory, "log")];
+  if (existsSync(path) || (existsSync(log) && readdirSync(log).length > 0)) return;
+  const hasData = (name: string): boolean =>
+    readdirSync(join(directory, name)).some((each) => existsSync(join(directory, name, each, STORE_FILE)));
+  if (!generationsIn(directory).some(hasData)) return;
+  throw new DirectoryObstructedError(
+    `${path} is missing, but the directory contains partitions. Put the file back, or restore a backup`,
+  );
+}
+
+/** Rejects a partition whose data is gone. An empty partition would run calls again that it has already run. */
+export function requirePartitionData(path: string): void {
+  if (["log", STORE_FILE].some((name) => existsSync(join(path, name)))) return;
+  throw new DirectoryObstructedError(
+    `The data of the partition ${path} is missing. Mount its disk, or restore a backup of all partitions`,
+  );
+}
+
 /** Rejects a directory that only a server with several partitions can use. */
 export function requireOnePartition(directory: string): void {
+  requireLayoutFile(directory);
   const layout = readLayout(directory);
   if (layout === undefined) return;
   throw new DirectoryObstructedError(

@@ -130,7 +130,7 @@ async function sourceOf(
     return { bytes, contents: piecesOf(contents), [Symbol.asyncDispose]: async () => undefined };
   }
   const directory = resolve(environment.directory, options.data);
-  if (!existsSync(join(directory, "log")))
+  if (!["log", "partitions.json"].some((name) => existsSync(join(directory, name))))
     throw new CliError("data-directory-not-found", `${directory} is not a Holdfast data directory`, {
       exitCode: ExitCode.notFound,
       hint: "Pass the directory that the server uses as --data. It contains a directory named log.",

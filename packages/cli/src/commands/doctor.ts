@@ -72,14 +72,13 @@ function noReport(error: unknown, directory: string): unknown {
 }
 
 function show(report: DataDirectoryReport, out: Output): void {
-  const { directory, store, log, tables, inUseBy, problems } = report;
+  const { directory, tables, inUseBy, problems } = report;
   out.print(`${out.paint("bold", "Data directory")} ${shownLine(directory)}`);
   out.print();
   out.fields([
-    ["Checkpoint", checkpointText(store)],
-    ["Format", formatText(store)],
-    ["Log", logText(log)],
-    ["Incomplete write", tornText(log)],
+    ...(report.partitions?.flatMap((each, partition) => fileFields(each, ` ${partition}`)) ??
+      fileFields(report, "")),
+    ["Partitions", report.partitions?.length.toString()],
     ["Invocations", tables === undefined ? "unknown (could not be read)" : countsText(tables)],
     ["Journal entries", tables === undefined ? undefined : String(tables.journalEntries)],
     ["Objects", tables === undefined ? undefined : String(tables.objects)],
@@ -95,6 +94,18 @@ function show(report: DataDirectoryReport, out: Output): void {
   else if (inUseBy === undefined) {
     out.print(out.paint("green", "No data was lost: every invocation is accounted for."));
   }
+}
+
+function fileFields(
+  { store, log }: DataDirectoryReport,
+  suffix: string,
+): Array<[string, string | undefined]> {
+  return [
+    [`Checkpoint${suffix}`, checkpointText(store)],
+    [`Format${suffix}`, formatText(store)],
+    [`Log${suffix}`, logText(log)],
+    [`Incomplete write${suffix}`, tornText(log)],
+  ];
 }
 
 function showProblems(problems: readonly string[], isInUse: boolean, out: Output): void {

@@ -7,7 +7,7 @@ import { existsSync, readFileSync } from "node:fs";
 
 import { HoldfastError } from "@holdfast/protocol";
 import type { CheckpointStore } from "@holdfast/storage";
-import { packBackup, type PackedBackup } from "@holdfast/storage/backup";
+import { packBackup, type BackupFile, type PackedBackup } from "@holdfast/storage/backup";
 
 import packageJson from "../../package.json" with { type: "json" };
 
@@ -28,27 +28,40 @@ export async function backUp(
   engine: BackedUp,
   { keyPath, rateMax }: BackupOptions,
 ): Promise<PackedBackup & { readonly position: number }> {
-  const { store } = engine;
-  if (store.copy === undefined) {
-    throw new HoldfastError("backup-unavailable", { reason: "this engine keeps its data in memory only" });
-  }
-  const key = keyPath !== undefined && existsSync(keyPath) ? readFileSync(keyPath) : undefined;
+  const key = keyFiles(keyPath);
   // Take the timestamp before the checkpoint, so that the backup contains everything acknowledged up to that time.
   const time = new Date().toISOString();
-  await engine.checkpoint();
-  const copy = await store.copy().catch((cause: unknown) => {
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new HoldfastError("backup-unavailable", { reason }, { cause });
-  });
+  const copy = await copyStore(engine);
   const { appliedPosition: position, bytes } = copy;
   const files = [
-    ...(key === undefined ? [] : [{ name: "identity.pem", bytes: key.length, contents: [key] }]),
+    ...key,
     { name: "checkpoint.db", bytes, contents: paced(copy.contents, rateMax), sha256: copy.sha256 },
   ];
   return { ...packBackup({ version: packageJson.version, time, position }, files, copy.close), position };
 }
 
-async function* paced(
+export function keyFiles(keyPath: string | undefined): BackupFile[] {
+  if (keyPath === undefined || !existsSync(keyPath)) return [];
+  const key = readFileSync(keyPath);
+  return [{ name: "identity.pem", bytes: key.length, contents: [key] }];
+}
+
+export type StoreCopy = Awaited<ReturnType<NonNullable<CheckpointStore["copy"]>>>;
+
+/** Takes a checkpoint, and opens a copy of the store. */
+export async function copyStore(engine: BackedUp): Promise<StoreCopy> {
+  const { store } = engine;
+  if (store.copy === undefined) {
+    throw new HoldfastError("backup-unavailable", { reason: "this engine keeps its data in memory only" });
+  }
+  await engine.checkpoint();
+  return store.copy().catch((cause: unknown) => {
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    throw new HoldfastError("backup-unavailable", { reason }, { cause });
+  });
+}
+
+export async function* paced(
   pieces: AsyncIterable<Uint8Array>,
   rateMax: number,
 ): AsyncGenerator<Uint8Array, void, undefined> {

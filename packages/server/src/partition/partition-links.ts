@@ -66,6 +66,8 @@ export class PartitionLinks {
   readonly #outboxes = new Map<number, Outbox>();
   #stopRemoving: (() => void) | undefined;
   #isClosed = false;
+  /** While this is set, no `receive` record is proposed. See `backup/partition-backup.ts`. */
+  isPostponing = false;
 
   /** Create it while everything in the tables is in the log, and open connections only once the engine has started. */
   constructor(deps: LinkDeps) {
@@ -94,7 +96,7 @@ export class PartitionLinks {
 
   openIncoming(from: number, channel: Channel<Progress>): Endpoint<MessageBatch> {
     const outbox = this.#outbox(from);
-    return new Inbox(this.#deps, from, channel, () => outbox.removable);
+    return new Inbox(this.#deps, from, channel, () => (this.isPostponing ? undefined : outbox.removable));
   }
 
   /** Resolves when every other partition has applied the messages that are now in its outbox, or after `ms`, with those that have not. */
@@ -133,6 +135,7 @@ export class PartitionLinks {
     if (this.#isClosed) return;
     this.#stopRemoving ??= this.#deps.clock.after(ms, () => {
       this.#stopRemoving = undefined;
+      if (this.isPostponing) return this.#removeLater(REMOVE_MS);
       for (const [from, { removable: acknowledged }] of this.#outboxes) {
         const { head } = this.#deps.tables.partitions.link(from);
         if (acknowledged < head) continue;
@@ -277,7 +280,8 @@ class Inbox implements Endpoint<MessageBatch> {
   readonly #deps: LinkDeps;
   readonly #from: number;
   readonly #channel: Channel<Progress>;
-  readonly #removable: () => number;
+  /** Returns undefined while `receive` records are postponed. */
+  readonly #removable: () => number | undefined;
   /** The batches that are waiting for their configuration. The sender's window bounds them. */
   readonly #batches: MessageBatch[] = [];
   #progress: Progress = { received: 0, sentAt: 0 };
@@ -285,7 +289,7 @@ class Inbox implements Endpoint<MessageBatch> {
   #stopAcknowledging: (() => void) | undefined;
   #isClosed = false;
 
-  constructor(deps: LinkDeps, from: number, channel: Channel<Progress>, removable: () => number) {
+  constructor(deps: LinkDeps, from: number, channel: Channel<Progress>, removable: () => number | undefined) {
     this.#deps = deps;
     this.#from = from;
     this.#channel = channel;
@@ -310,26 +314,28 @@ class Inbox implements Endpoint<MessageBatch> {
     const { tables, clock } = this.#deps;
     for (let batch = this.#batches[0]; batch !== undefined && !this.#isClosed; batch = this.#batches[0]) {
       // The coordinator's own messages contain the changes, in order.
-      if (this.#from !== COORDINATOR && batch.configVersion > tables.partitions.configVersion) {
+      const isEarly = this.#from !== COORDINATOR && batch.configVersion > tables.partitions.configVersion;
+      const acknowledged = this.#removable();
+      if (isEarly || acknowledged === undefined) {
         clock.after(CONFIGURATION_POLL_MS, () => this.#submitBatches());
         return;
       }
       this.#batches.shift();
       try {
-        this.#submit(batch);
+        this.#submit(batch, acknowledged);
       } catch {
         this.#close(); // The partition currently accepts no records. The sender reconnects and sends the batch again.
       }
     }
   }
 
-  #submit(batch: MessageBatch): void {
+  #submit(batch: MessageBatch, acknowledged: number): void {
     const messages = batch.messages.map((bytes): ReceivedMessage => {
       const decoded = decodePartitionMessage(bytes);
       return { bytes, decoded, reservedId: this.#deps.reservedIdFor(decoded) };
     });
     this.#deps.submit(
-      { kind: "receive", from: this.#from, first: batch.first, messages, acknowledged: this.#removable() },
+      { kind: "receive", from: this.#from, first: batch.first, messages, acknowledged },
       ({ ok }) => (ok ? this.#acknowledge(batch) : this.#close()),
     );
   }

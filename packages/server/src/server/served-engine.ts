@@ -131,7 +131,7 @@ export async function serveOperators(
   const { values } = config;
   const { budget } = listeners;
   const queries = opened.adopt(queryHost(values), (part) => part.close());
-  const backups = opened.adopt(new ServerBackups(engine, values, systemClock), (part) => part.close());
+  const backups = opened.adopt(new ServerBackups(engine, config, systemClock), (part) => part.close());
   const consoleUrl = values["incidents.consoleUrl"].trim() || listeners.admin.server.url;
   const alerts = opened.adopt(
     new Alerts(engine, {

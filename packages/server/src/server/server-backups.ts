@@ -1,30 +1,41 @@
 /** Creates a server's backups, both for the admin API and on a schedule. */
 
+import { COORDINATOR } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 import type { PackedBackup } from "@holdfast/storage/backup";
 
 import type { Problem } from "../admin/problems.ts";
 import { backupPlace } from "../backup/backup-place.ts";
-import { backUp, type BackedUp } from "../backup/engine-backup.ts";
+import { backUp } from "../backup/engine-backup.ts";
+import { PartitionBackups, type BackedUpPartition } from "../backup/partition-backup.ts";
 import { ScheduledBackups, type BackupState } from "../backup/scheduled-backups.ts";
 import type { Clock } from "../base/clock.ts";
 import { identityKeyPath } from "../invoker/identity-key.ts";
 import { sample, type Sample } from "../metrics/sample.ts";
-import type { Config } from "./config.ts";
+import type { Config, LoadedConfig } from "./config.ts";
 
 export class ServerBackups {
-  readonly #engine: BackedUp;
+  readonly #engine: BackedUpPartition;
+  readonly #partitions: PartitionBackups | undefined;
+  readonly #keyPath: string | undefined;
   readonly #values: Config;
   readonly #scheduled: ScheduledBackups | undefined;
   readonly #closing = new AbortController();
   #isMaking = false;
 
   /** Throws `config-invalid` if the destination for scheduled backups is invalid. */
-  constructor(engine: BackedUp, values: Config, clock: Clock) {
+  constructor(engine: BackedUpPartition, { values, sources }: LoadedConfig, clock: Clock) {
     this.#engine = engine;
     this.#values = values;
+    const { partitions } = engine;
+    this.#partitions = partitions && new PartitionBackups(engine, partitions, clock);
+    // A key that is stored elsewhere is not part of the data directory, so it is not backed up. The supervisor sets the
+    // path for a partition even if the operator has not.
+    const keyFile = values["identity.keyFile"];
+    if (keyFile === "") this.#keyPath = identityKeyPath(values.data);
+    else if (partitions !== undefined && sources["identity.keyFile"] === "default") this.#keyPath = keyFile;
     const { "backup.to": address, "backup.endpoint": endpoint, "backup.region": region } = values;
-    if (address === "") return;
+    if (address === "" || (partitions?.placement.partition ?? COORDINATOR) !== COORDINATOR) return;
     const { signal } = this.#closing;
     const place = backupPlace(address, { endpoint, region, environment: process.env, signal });
     this.#scheduled = new ScheduledBackups({
@@ -46,10 +57,8 @@ export class ServerBackups {
       throw new HoldfastError("backup-unavailable", { reason: "another backup is in progress" });
     this.#isMaking = true;
     try {
-      // A key that is stored elsewhere is not part of the data directory, so it is not backed up.
-      const keyPath =
-        this.#values["identity.keyFile"] === "" ? identityKeyPath(this.#values.data) : undefined;
-      const backup = await backUp(this.#engine, { keyPath, rateMax: this.#values["backup.rateMax"] });
+      const options = { keyPath: this.#keyPath, rateMax: this.#values["backup.rateMax"] };
+      const backup = await (this.#partitions?.make(options) ?? backUp(this.#engine, options));
       const dispose = async (): Promise<void> => {
         await backup[Symbol.asyncDispose]();
         this.#isMaking = false;
@@ -79,5 +88,6 @@ export class ServerBackups {
   close(): void {
     this.#closing.abort();
     this.#scheduled?.close();
+    this.#partitions?.close();
   }
 }

@@ -6,7 +6,15 @@ import { isDeepStrictEqual } from "node:util";
 
 import { evenLayout } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
-import { readLayout, writeLayout, type StoredLayout } from "@holdfast/storage/data-directory";
+import {
+  createLayout,
+  partitionDirectories,
+  readLayout,
+  requireLayoutFile,
+  requirePartitionData,
+  writePlaceholder,
+  type StoredLayout,
+} from "@holdfast/storage/data-directory";
 
 import type { LoadedConfig } from "./config.ts";
 
@@ -16,7 +24,16 @@ export function hasPartitions({ values }: LoadedConfig): boolean {
 }
 
 /** The caller must hold the directory's lock. A setting that has its default accepts any stored value. */
-export function openLayout({ values, sources }: LoadedConfig): StoredLayout {
+export function openLayout(config: LoadedConfig): StoredLayout {
+  const { data } = config.values;
+  requireLayoutFile(data);
+  const layout = layoutFor(config);
+  for (const path of partitionDirectories(data, layout)) requirePartitionData(path);
+  if (!existsSync(join(data, "checkpoint.db"))) writePlaceholder(data);
+  return layout;
+}
+
+function layoutFor({ values, sources }: LoadedConfig): StoredLayout {
   const { data, "partitions.count": count } = values;
   const pinned = [...new Set(values["partitions.pinned"])].toSorted();
   const stored = readLayout(data);
@@ -24,7 +41,7 @@ export function openLayout({ values, sources }: LoadedConfig): StoredLayout {
     if (["log", "checkpoint.db"].some((name) => existsSync(join(data, name))))
       throw differs(data, "1 partition", `${count}`);
     const layout = { ...evenLayout(count, pinned), generation: 1 };
-    writeLayout(data, layout);
+    createLayout(data, layout);
     return layout;
   }
   if (sources["partitions.count"] !== "default" && stored.count !== count)

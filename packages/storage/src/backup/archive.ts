@@ -7,15 +7,23 @@
  *     checkpoint.db-wal, log/*.segment   only from a stopped directory: the data that is not yet in the store
  *     SHA256SUMS             the hashes of all preceding files, in the format of `sha256sum --check`
  *
+ * With several partitions, the store and the log of each one are in `partitions-1/N/`, and the manifest has the layout.
+ *
  * The hashes come last, so that files can be streamed before their hashes are known, and so that a truncated stream has no
  * hashes.
  */
 
 import { createHash, type Hash } from "node:crypto";
 
+import type { Layout } from "@holdfast/engine";
+
 import { readTarHeader, TAR_BLOCK_BYTES, tarHeader, tarPadding, type TarEntry } from "./tar.ts";
 
 export const BACKUP_FORMAT = 1;
+/** The format of a backup with several partitions. Versions without partitions reject it. */
+const PARTITIONED_FORMAT = 2;
+/** The generation of the partitions in a backup, and therefore in a restored directory. */
+export const BACKUP_GENERATION = 1;
 const MANIFEST_FILE = "backup.json";
 const HASHES_FILE = "SHA256SUMS";
 /** The maximum size of the manifest and the hashes file, which are read into memory. */
@@ -23,7 +31,8 @@ const TEXT_BYTES_MAX = 1024 * 1024;
 const HASH_LENGTH = 64;
 /** A tar archive ends with two zero blocks. */
 const TAR_END_BYTES = 2 * TAR_BLOCK_BYTES;
-const NAMES = /^(?:identity\.pem|checkpoint\.db|checkpoint\.db-wal|log\/\d{16}-\d{8,16}\.segment)$/;
+const NAMES =
+  /^(?:identity\.pem|(?:partitions-1\/\d\d?\/)?(?:checkpoint\.db|checkpoint\.db-wal|log\/\d{16}-\d{8,16}\.segment))$/;
 
 export type BackupManifest = {
   readonly format: number;
@@ -31,11 +40,18 @@ export type BackupManifest = {
   readonly version: string;
   /** The time of the backup, in ISO 8601 format. The backup contains everything that was acknowledged up to this time. */
   readonly time: string;
-  /** The log position that the backup reflects. */
+  /** The log position that the backup reflects. With several partitions, the highest one. */
   readonly position: number;
   /** The total size of all files, in bytes. */
   readonly bytes: number;
+  /** Set if the data has several partitions. */
+  readonly layout?: Layout;
 };
+
+/** Returns the name under which a backup stores a file of a partition. */
+export function partitionFileName(partition: number, name: string): string {
+  return `partitions-${BACKUP_GENERATION}/${partition}/${name}`;
+}
 
 export type BackupFile = TarEntry & {
   readonly contents: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
@@ -67,7 +83,7 @@ export function packBackup(
   release: () => Promise<void> | void = () => undefined,
 ): PackedBackup {
   const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
-  const manifest: BackupManifest = { format: BACKUP_FORMAT, ...about, bytes };
+  const manifest: BackupManifest = { format: formatOf(about), ...about, bytes };
   const all = [textFile(MANIFEST_FILE, `${JSON.stringify(manifest, undefined, 2)}\n`), ...files];
   const hashesBytes = all.reduce((sum, { name }) => sum + hashLine("0".repeat(HASH_LENGTH), name).length, 0);
   const entries = [...all, { bytes: hashesBytes }];
@@ -79,6 +95,10 @@ export function packBackup(
     contents: pack(all, Date.parse(about.time) / 1_000),
     [Symbol.asyncDispose]: async () => release(),
   };
+}
+
+function formatOf({ layout }: Pick<BackupManifest, "layout">): number {
+  return layout === undefined ? BACKUP_FORMAT : PARTITIONED_FORMAT;
 }
 
 async function* pack(
@@ -196,13 +216,13 @@ function manifestOf(text: string): BackupManifest {
     throw new BackupDamagedError(`The backup is damaged: ${MANIFEST_FILE} is not valid JSON`);
   }
   const { format, version, time, position, bytes } = manifest ?? {};
-  if (typeof format === "number" && format > BACKUP_FORMAT) {
+  if (typeof format === "number" && format > PARTITIONED_FORMAT) {
     throw new BackupVersionError(
       `The backup uses format ${format}, which this version of Holdfast does not support. Use version ${String(version)}, which created it, or a newer one`,
     );
   }
   const isWhole =
-    format === BACKUP_FORMAT &&
+    format === formatOf(manifest ?? {}) &&
     typeof version === "string" &&
     typeof time === "string" &&
     !Number.isNaN(Date.parse(time)) &&

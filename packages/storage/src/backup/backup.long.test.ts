@@ -229,10 +229,10 @@ test("a backup cannot write outside its directory", async () => {
 });
 
 test("the error for a backup in a newer format names the version that created it", async () => {
-  const packed = (await all(packBackup(about, []))).toString("latin1").replace('"format": 1', '"format": 2');
+  const packed = (await all(packBackup(about, []))).toString("latin1").replace('"format": 1', '"format": 3');
   await assert.rejects(unpackBackup(streamOf(Buffer.from(packed, "latin1")), ignore), (error) => {
     assert.ok(error instanceof BackupVersionError);
-    assert.match(error.message, /format 2.*9\.9\.9/);
+    assert.match(error.message, /format 3.*9\.9\.9/);
     return true;
   });
 });

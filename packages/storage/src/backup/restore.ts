@@ -2,7 +2,7 @@
  * Restores a data directory from a backup.
  *
  * Everything is first written to the `restoring` subdirectory and verified there. The files are then moved into place, with
- * the checkpoint last. A server always rejects a log without its checkpoint, so a crash at any point leaves either the
+ * the checkpoint or the layout last. A server rejects the other files without it, so a crash at any point leaves either the
  * complete data or nothing that a server would accept.
  */
 
@@ -29,8 +29,15 @@ import { EmbeddedLog } from "../log/embedded-log.ts";
 import { NONCE_BYTES } from "../log/frame.ts";
 import { NodeDisk } from "../log/node-disk.ts";
 import { encodeSegmentHeader, SEGMENT_HEADER_BYTES, segmentFileName } from "../log/segment.ts";
+import {
+  generationName,
+  LAYOUT_FILE,
+  partitionDirectories,
+  writeLayout,
+  writePlaceholder,
+} from "../partition-layout.ts";
 import { SqliteStore } from "../store/sqlite-store.ts";
-import { unpackBackup, type BackupManifest } from "./archive.ts";
+import { BACKUP_GENERATION, BackupDamagedError, unpackBackup, type BackupManifest } from "./archive.ts";
 
 const FILE_MODE = 0o600;
 const DIRECTORY_MODE = 0o700;
@@ -40,7 +47,14 @@ const STORE_FILE = "checkpoint.db";
  * The parts of a data directory, in the order in which they are moved into place. SQLite removes its write-ahead log when
  * the store is closed, except on a full disk. In that case, the newest pages exist only in the write-ahead log.
  */
-const PARTS = ["log", "identity.pem", `${STORE_FILE}-wal`, STORE_FILE];
+const PARTS = [
+  "log",
+  "identity.pem",
+  `${STORE_FILE}-wal`,
+  STORE_FILE,
+  generationName(BACKUP_GENERATION),
+  LAYOUT_FILE,
+];
 /** Entries that do not count as data, because an interrupted restore or the file system created them. */
 const LOCK_FILES = ["lock.db", "lock.json"];
 const NO_DATA = new Set([WORK, ...LOCK_FILES, "lost+found"]);
@@ -90,7 +104,10 @@ export async function restoreBackup(
     mkdirSync(work, { mode: DIRECTORY_MODE });
     const manifest = await unpackInto(work, stream, options);
     const skipped = options.keepPositions === true ? 0 : skippedSince(Date.parse(manifest.time));
-    await skipPositions(work, skipped, options);
+    for (const path of layOut(work, manifest)) {
+      await skipPositions(path, skipped, options);
+      syncPartition(path);
+    }
     for (const name of readdirSync(work, { recursive: true, encoding: "utf8" }))
       giveToOwner(join(work, name), directory);
     for (const part of PARTS.filter((name) => existsSync(join(work, name))))
@@ -106,6 +123,23 @@ export async function restoreBackup(
     await lock.release();
     if (!isDone && before === undefined) rmdirSync(directory);
   }
+}
+
+/** Writes the layout, if the backup has one. Returns the directory of each partition. */
+function layOut(work: string, { layout }: BackupManifest): string[] {
+  if (layout === undefined) return [work];
+  const stored = { ...layout, generation: BACKUP_GENERATION };
+  const paths = partitionDirectories(work, stored);
+  const missing = paths.findIndex((path) => !existsSync(path));
+  if (missing >= 0) throw new BackupDamagedError(`The backup is damaged: partition ${missing} is missing`);
+  writePlaceholder(work);
+  writeLayout(work, stored);
+  return paths;
+}
+
+/** Makes the entries of a new partition's directory durable, and the entry of the directory itself. */
+export function syncPartition(path: string): void {
+  for (const each of [join(path, "log"), path, dirname(path)]) new NodeDisk().syncDirectory(each);
 }
 
 /**

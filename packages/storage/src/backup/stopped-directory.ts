@@ -6,11 +6,19 @@
 import { createReadStream, existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 
+import type { Layout } from "@holdfast/engine";
+
 import { lockDirectory } from "../directory-lock.ts";
-import { inspectDataDirectory } from "../doctor.ts";
+import { inspectDataDirectory, type DataDirectoryReport } from "../doctor.ts";
 import { inspectLog } from "../log/inspect.ts";
 import { parseSegmentFileName } from "../log/segment.ts";
-import { packBackup, type BackupFile, type PackedBackup } from "./archive.ts";
+import {
+  partitionDirectories,
+  readLayout,
+  requireLayoutFile,
+  type StoredLayout,
+} from "../partition-layout.ts";
+import { packBackup, partitionFileName, type BackupFile, type PackedBackup } from "./archive.ts";
 
 const PIECE_BYTES = 256 * 1024;
 
@@ -25,30 +33,47 @@ export class DirectoryDamagedError extends Error {
  * `DirectoryDamagedError` if the log or checkpoint is damaged.
  */
 export async function backUpStopped(directory: string, version: string): Promise<PackedBackup> {
-  const log = join(directory, "log");
-  if (!existsSync(log)) throw new Error(`There is no Holdfast data in ${directory}: log/ is missing`);
+  requireLayoutFile(directory);
+  if (readLayout(directory) === undefined && !existsSync(join(directory, "log")))
+    throw new Error(`There is no Holdfast data in ${directory}: log/ is missing`);
   // Fail early if a server is running. Without this check, the inspection would first read the whole directory.
   await (await lockDirectory(directory)).release();
-  const { store, log: inspected, problems } = await inspectDataDirectory(directory);
-  if (store.damage.length > 0 || inspected === undefined || inspected.corruption !== undefined)
-    throw new DirectoryDamagedError(`Cannot back up ${directory}. ${problems[0]}`);
-  const lock = await lockDirectory(directory);
-  try {
-    const { lastPosition } = inspectLog({ dir: log });
+  const report = await inspectDataDirectory(directory);
+  if ((report.partitions ?? [report]).some(isDamaged))
+    throw new DirectoryDamagedError(`Cannot back up ${directory}. ${report.problems[0]}`);
+  await using locks = new AsyncDisposableStack();
+  const lock = async (path: string): Promise<void> =>
+    void locks.adopt(await lockDirectory(path), (each) => each.release());
+  await lock(directory);
+  const stored = readLayout(directory);
+  const files = fileOf(directory, "identity.pem");
+  let position = 0;
+  for (const [partition, path] of (stored
+    ? partitionDirectories(directory, stored)
+    : [directory]
+  ).entries()) {
+    // The process of a partition can outlive its supervisor for a moment.
+    if (stored !== undefined) await lock(path);
+    const log = join(path, "log");
+    position = Math.max(position, inspectLog({ dir: log }).lastPosition);
     const segments = readdirSync(log).filter((name) => parseSegmentFileName(name) !== undefined);
-    const names = [
-      "identity.pem",
-      "checkpoint.db",
-      "checkpoint.db-wal",
-      ...segments.map((name) => `log/${name}`),
-    ];
-    const files = names.flatMap((name) => fileOf(directory, name));
-    const about = { version, time: new Date().toISOString(), position: lastPosition };
-    return packBackup(about, files, () => lock.release());
-  } catch (error) {
-    await lock.release();
-    throw error;
+    const names = ["checkpoint.db", "checkpoint.db-wal", ...segments.map((name) => `log/${name}`)];
+    for (const file of names.flatMap((name) => fileOf(path, name)))
+      files.push(stored === undefined ? file : { ...file, name: partitionFileName(partition, file.name) });
   }
+  const about = { version, time: new Date().toISOString(), position };
+  const held = locks.move();
+  return packBackup(stored ? { ...about, layout: withoutGeneration(stored) } : about, files, () =>
+    held.disposeAsync(),
+  );
+}
+
+function withoutGeneration({ generation: _generation, ...layout }: StoredLayout): Layout {
+  return layout;
+}
+
+function isDamaged({ store, log }: DataDirectoryReport): boolean {
+  return store.damage.length > 0 || log === undefined || log.corruption !== undefined;
 }
 
 function fileOf(directory: string, name: string): BackupFile[] {

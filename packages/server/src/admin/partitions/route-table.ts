@@ -121,7 +121,7 @@ const ROUTINGS: Readonly<Record<string, Routing>> = {
   "POST /query": "unavailable",
 
   // Backups
-  "GET /backup": "unavailable",
+  "GET /backup": "coordinator",
 
   // The cluster
   "GET /cluster": "unavailable",
