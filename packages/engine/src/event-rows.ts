@@ -84,4 +84,18 @@ export type EventLogRow = {
   isStarting: boolean;
   /** The number of topics with `isDelivering`. */
   delivering: number;
+  /** With several partitions, the position that precedes the first event that they shared. */
+  sharedAfter?: number;
+  /** True while the coordinator has asked the other partitions to reject new events. */
+  isBusy?: boolean;
 };
+
+type EventFields = { readonly event: Omit<NewEvent, "value">; readonly bytes: Uint8Array };
+
+/** Brings a handler's event to the coordinator, with the subscribers that the handler's partition has resolved. */
+export type EmitMessage = EventFields & { readonly kind: "emit"; readonly starts: readonly Start[] };
+
+export type EventMessage =
+  | EmitMessage
+  | (EventFields & { readonly kind: "event"; readonly position: number })
+  | { readonly kind: "event-pressure"; readonly isBusy: boolean };

@@ -1,8 +1,10 @@
 /** The messages between partitions, and the rows that make each of them take effect exactly once. */
 import type { Result } from "@holdfast/protocol";
 
+import type { EventMessage } from "./event-rows.ts";
 import type { Placement } from "./placement.ts";
 import type { Inheritance, InvocationExtras, InvocationSource, Target } from "./rows.ts";
+import type { StreamMessage } from "./sequence-rows.ts";
 import type { Task } from "./task-rows.ts";
 
 export type PlacementRow = {
@@ -105,6 +107,8 @@ export type ConfigureMessage = {
 
 /** The fields `bytes` and `result` are stored in binary form. All other fields are stored as JSON, under these names. */
 export type PartitionMessage =
+  | EventMessage
+  | StreamMessage
   | InvokeMessage
   | LookupMessage
   | ReplyMessage
@@ -116,7 +120,7 @@ export type PartitionMessage =
 export type ReceivedMessage = {
   readonly bytes: Uint8Array;
   readonly decoded?: PartitionMessage | undefined;
-  /** The ID that replaces the sender's choice, because it is reserved for the workflow's next run. */
+  /** The ID that replaces the sender's choice, because it is reserved for the workflow's next run. An event has a list. */
   readonly reservedId?: string | undefined;
 };
 

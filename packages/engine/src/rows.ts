@@ -179,6 +179,10 @@ export type InvocationExtras = CallExtras & {
   readonly listBytes?: number;
   /** The position after which the invocation sees events, if `createdAt` does not determine it. See `startPosition`. */
   readonly eventsAfter?: number;
+  /** With several partitions, the invocation also sees all events after this position. See `withEventsSeen`. */
+  readonly eventsSeen?: number;
+  /** With several partitions, the ingress principal who started the chain of calls. */
+  readonly principal?: string;
   /** The other IDs under which remote callers can stop the invocation. See `addAlias`. */
   readonly aliases?: readonly string[];
 };

@@ -52,7 +52,43 @@ export type StreamRow = Sequence & {
 };
 
 /** A stream that an invocation has written to, and the offset of the invocation's first entry. */
-export type WrittenStream = { readonly key: string; readonly createdAt: number; readonly offset: number };
+export type WrittenStream = {
+  readonly key: string;
+  readonly createdAt: number;
+  readonly offset: number;
+  /** Set until the stream's partition has reported `createdAt` and `offset`, which are 0 until then. */
+  readonly request?: number;
+  /** If the stream belongs to another partition, the steps that have an open execution in it. */
+  readonly steps?: readonly number[];
+};
+
+export type ExecutionEnd = "recorded" | "stopped" | "withdrawn";
+
+/** Reports where the first entry of a writer is. */
+export type StreamJoinedMessage = {
+  readonly kind: "stream-joined";
+  readonly writer: string;
+  readonly request: number;
+  readonly written: WrittenStream;
+};
+
+/** The messages between a writer's partition and a stream's partition. */
+export type StreamMessage =
+  | StreamJoinedMessage
+  | ({ readonly key: string; readonly writer: string } & (
+      | {
+          readonly kind: "stream-write";
+          readonly step: number;
+          readonly request: number | undefined;
+          readonly retentionMs: number;
+          readonly bytesMax: number;
+          /** The length of each item in `bytes`. */
+          readonly lengths: readonly number[];
+          readonly bytes: Uint8Array;
+        }
+      | { readonly kind: "stream-close"; readonly outcome: ExecutionEnd; readonly step: number | undefined }
+      | { readonly kind: "stream-end"; readonly outcome: "succeeded" | "failed" | "cancelled" }
+    ));
 
 export type ListRow = Sequence & {
   /** The `tag` of the last entry. */

@@ -40,7 +40,7 @@ export type EventList<Inputs extends readonly unknown[]> = {
   readonly [Index in keyof Inputs]: EventToSend<Inputs[Index]>;
 };
 
-/** A subscriber of an event. `invocationId` is absent if the handler collects events into batches. */
+/** A subscriber of an event. `invocationId` is absent if the handler takes batches, or if its partition has not started it yet. */
 export type StartedHandler = {
   readonly service: string;
   readonly handler: string;

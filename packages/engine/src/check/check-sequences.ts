@@ -1,5 +1,6 @@
 /** Checks streams and lists: their pages, writers, references and timers. */
 import type { Invocation, ObjectRow } from "../rows.ts";
+import { remoteOwnerOfStream } from "../rules/remote-streams.ts";
 import type { ListRow, Sequence, StreamRow } from "../sequence-rows.ts";
 import { listKey, pageKey } from "../tables/sequence-tables.ts";
 import type { Tables } from "../tables/tables.ts";
@@ -23,7 +24,10 @@ export class SequenceCheck {
     for (const list of extras?.lists ?? []) this.#refer(list);
     if (status === "completed") return;
     for (const { key } of extras?.streams ?? [])
-      if (this.#tables.sequences.streams.get(key)?.writers.has(id) !== true)
+      if (
+        remoteOwnerOfStream(this.#tables, key) === undefined &&
+        this.#tables.sequences.streams.get(key)?.writers.has(id) !== true
+      )
         this.#report(id, `has written to ${key}, which does not list it as a writer`);
   }
 
@@ -69,6 +73,7 @@ export class SequenceCheck {
     if (writers.size === 0 && pages.length === 0)
       return "has no pages and no writers, so it would never be removed";
     for (const [id, executions] of writers) {
+      if (this.#tables.partitions.remoteOwnerOf(id) !== undefined) continue;
       const row = this.#tables.invocations.get(id);
       if (row?.extras?.streams?.some((each) => each.key === key) !== true || row.status === "completed")
         return `lists ${id} as a writer, but would never receive its outcome`;

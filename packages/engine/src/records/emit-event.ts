@@ -7,18 +7,23 @@ import { eventProblem, flowOf, flowProblem } from "@holdfast/protocol";
 import type { Outcome } from "../effect.ts";
 import type { NewEvent, Recipient, Start } from "../event-rows.ts";
 import { PENDING_EVENTS_MAX } from "../limits.ts";
+import { COORDINATOR } from "../placement.ts";
 import type { EmitEventRecord } from "../record.ts";
 import { queueStarts } from "../rules/event-starts.ts";
 import { storeEvent } from "../rules/event-topics.ts";
 import { wakeWaiters } from "../rules/event-waits.ts";
 import type { Fold, Refusal } from "../rules/fold.ts";
 import { runOf } from "../rules/promises.ts";
+import { broadcastEvent, refuseBusyPartitions } from "../rules/shared-events.ts";
 import { isRefusal, refuseFullInbox, resolveTarget } from "../rules/submit.ts";
 import { eventIdKey, topicKey } from "../tables/event-tables.ts";
 
 type Plan = { readonly isDuplicate: boolean; readonly starts: readonly Start[] };
 
 export function emitEvent(fold: Fold, { event, recipients }: EmitEventRecord): Outcome {
+  // The server forwards such requests, so this is a safeguard.
+  if (!fold.tables.partitions.isCoordinator)
+    return { ok: false, code: "internal-error", message: `Only partition ${COORDINATOR} accepts events` };
   const plan = planEvent(fold, event, recipients);
   if ("code" in plan) return { ok: false, ...plan };
   if (plan.isDuplicate) return { ok: true, detail: { id: event.id ?? "", existed: true } };
@@ -51,6 +56,8 @@ export function planEvent(
       code: "overloaded",
       message: `${PENDING_EVENTS_MAX} events are waiting to start their handlers`,
     };
+  const busy = fold.tables.partitions.placement && refuseBusyPartitions(fold.tables);
+  if (busy !== undefined) return busy;
   const source = { kind: sender === undefined ? "event" : "invocation", id: sender ?? "" } as const;
   const starts: Start[] = [];
   for (const { service, handler, id } of recipients) {
@@ -74,6 +81,7 @@ export function planEvent(
 /** Stores an event that `planEvent` has accepted, and begins to deliver it. Returns the event's ID. */
 export function acceptEvent(fold: Fold, event: NewEvent, starts: readonly Start[]): string {
   const stored = storeEvent(fold, event);
+  if (fold.tables.partitions.placement !== undefined) broadcastEvent(fold, event, stored.position);
   queueStarts(fold, { ...stored, name: event.name, key: event.key, starts: starts.toReversed() });
   wakeWaiters(fold, topicKey(event));
   return stored.id;

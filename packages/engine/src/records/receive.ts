@@ -7,12 +7,15 @@ import type { Fold } from "../rules/fold.ts";
 import { removeAcknowledged } from "../rules/partition-outbox.ts";
 import { localTask } from "../rules/remote-tasks.ts";
 import { runTask, runTasks } from "../rules/run-tasks.ts";
+import { reportEventPressure } from "../rules/shared-events.ts";
 import { spend } from "../rules/slices.ts";
 import type { TaskStack } from "../rules/tasks.ts";
 import { applyReply } from "./attempt-messages/remote.ts";
 import { applySignalMessage } from "./attempt-messages/signal.ts";
 import { followConfiguration } from "./configuration.ts";
+import { applyEventMessage } from "./event-messages.ts";
 import { serveInvoke, serveLookup } from "./remote-requests.ts";
+import { applyStreamMessage } from "./stream-messages.ts";
 
 /** Ignores the messages that were already applied. The proposer bounds the number of messages. */
 export function receive(fold: Fold, { from, first, messages, acknowledged }: ReceiveRecord): Outcome {
@@ -25,6 +28,7 @@ export function receive(fold: Fold, { from, first, messages, acknowledged }: Rec
       message: `The messages of partition ${from} have a gap`,
     };
   removeAcknowledged(fold.tables, from, acknowledged);
+  if (fold.tables.events.log.isBusy === true) reportEventPressure(fold);
   for (const [index, { bytes, decoded, reservedId }] of messages.entries()) {
     if (first + index <= received) continue;
     const link = partitions.editLink(from);
@@ -39,6 +43,15 @@ function applyMessage(fold: Fold, from: number, message: PartitionMessage, reser
   switch (message.kind) {
     case "invoke":
       return serveInvoke(fold, from, message, reservedId);
+    case "emit":
+    case "event":
+    case "event-pressure":
+      return applyEventMessage(fold, message, reservedId);
+    case "stream-write":
+    case "stream-close":
+    case "stream-end":
+    case "stream-joined":
+      return applyStreamMessage(fold, from, message);
     case "lookup":
       return serveLookup(fold, from, message);
     case "reply":

@@ -67,7 +67,8 @@ export function createRestart(
   pickTags(fold.tables, row, must(entries[0], "input").body, tags);
   fold.tables.invocations.insert(record.newId, row, true);
   // Without an event so far, the creation time of the restart is an equally good start.
-  if (fold.tables.events.log.position > 0) setExtras(row, { eventsAfter: startPosition(known) });
+  if (fold.tables.events.log.position > 0)
+    setExtras(row, { eventsAfter: startPosition(known), eventsSeen: known.extras?.eventsSeen });
   if (record.fromCommand > 0 && known.extras?.lists !== undefined) {
     for (const list of known.extras.lists) holdList(fold, row, list);
     setExtras(row, { listBytes: known.extras.listBytes });

@@ -9,8 +9,10 @@ import type { BatchedEvent, PendingEventRow, Start } from "../event-rows.ts";
 import { BATCH_BYTES_MAX } from "../limits.ts";
 import { batchKey, pendingEventKey } from "../tables/event-tables.ts";
 import type { Fold } from "./fold.ts";
+import { forwardSubmission } from "./remote-starts.ts";
+import { reportEventPressure } from "./shared-events.ts";
 import { continueLater, spend, spendOnCopy } from "./slices.ts";
-import { submit } from "./submit.ts";
+import { submit, type Submission } from "./submit.ts";
 import { clearTimer, setTimer, timeAfter } from "./timers.ts";
 
 export function queueStarts(fold: Fold, event: PendingEventRow): void {
@@ -26,6 +28,7 @@ export function queueStarts(fold: Fold, event: PendingEventRow): void {
 export function continueStarts(fold: Fold): void {
   fold.tables.events.editLog().isStarting = false;
   runStarts(fold);
+  if (fold.tables.events.log.isBusy === true) reportEventPressure(fold);
 }
 
 /** Every record that accepts an event spends its budget here, so the queue also advances between slices. */
@@ -89,7 +92,7 @@ function startHandler(
   const value = isBatch ? joinBatch(events.map((event) => event.value)) : last.value;
   spendOnCopy(fold, value);
   const headers = [[EVENTS_HEADER, JSON.stringify(described)] as const];
-  submit(fold, {
+  const submission: Submission = {
     id,
     target,
     input: encodeMessage({ type: MessageType.Input, headers, value }),
@@ -98,5 +101,6 @@ function startHandler(
     startAt: 0,
     source: { kind: "event", id: `${last.name} ${last.id}` },
     extras: { eventsAfter: last.position },
-  });
+  };
+  if (!forwardSubmission(fold, submission)) submit(fold, submission);
 }

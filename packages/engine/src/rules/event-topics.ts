@@ -24,11 +24,13 @@ export function dropEmptyTopic(tables: Tables, key: string, topic: TopicRow): vo
     tables.events.topics.delete(key);
 }
 
-export function storeEvent(fold: Fold, event: NewEvent): EventRow {
+/** `given` is the position that the coordinator has assigned, if this is another partition. */
+export function storeEvent(fold: Fold, event: NewEvent, given?: number): EventRow {
   const { tables } = fold;
   const log = tables.events.editLog();
-  const position = Math.max(log.position + 1, fold.at * POSITIONS_PER_MS);
+  const position = given ?? Math.max(log.position + 1, fold.at * POSITIONS_PER_MS);
   log.position = position;
+  if (tables.partitions.placement !== undefined) log.sharedAfter ??= position - 1;
   const key = topicKey(event);
   const topic = editTopic(tables, key);
   const row = { position, id: event.id ?? `evt_${position.toString(36)}`, value: event.value };

@@ -31,7 +31,9 @@ export function requestEvent(
   const { tables } = fold;
   const { completionId } = request;
   const key = topicKey(name);
-  const after = request.after || startPosition(row) - request.lookBackMs * POSITIONS_PER_MS;
+  const since = request.after || startPosition(row) - request.lookBackMs * POSITIONS_PER_MS;
+  const after =
+    request.after || Math.min(since, row.extras?.eventsSeen ?? tables.events.log.sharedAfter ?? since);
   const known = tables.events.topics.get(key);
   const event = known === undefined ? undefined : eventAfter(tables, known, after);
   if (event !== undefined) return complete(fold, row, completionId, event);

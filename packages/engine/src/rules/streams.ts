@@ -11,17 +11,20 @@ import {
   STREAM_RETENTION_MS_MIN,
   streamNameProblem,
   type Result,
+  type StreamOutcome,
   type StreamWrite,
 } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
 import { defaultFoldSettings, STREAM_WRITERS_MAX, STREAMS_PER_INVOCATION_MAX } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
-import type { SequenceEntry, StreamRow } from "../sequence-rows.ts";
+import type { ExecutionEnd, SequenceEntry, StreamRow, WrittenStream } from "../sequence-rows.ts";
 import { firstOffset, isStreamKey, streamKey } from "../tables/sequence-tables.ts";
 import { timerDue } from "../tables/tables.ts";
 import { endedByRequest } from "./ended-by-request.ts";
 import { setExtras, type Fold, type Refusal } from "./fold.ts";
+import { refuseFullOutbox, sendMessage } from "./partition-outbox.ts";
+import { forwardClose, forwardWrite, remoteOwnerOfStream, writtenStream } from "./remote-streams.ts";
 import { spend } from "./slices.ts";
 import { clearTimer, setTimer } from "./timers.ts";
 
@@ -33,7 +36,13 @@ const PAGE_SPAN = 1 / 4;
 export function refuseWrite({ tables }: Fold, row: Invocation, write: StreamWrite): Refusal | undefined {
   if (write.items.some(({ length }) => length > STREAM_ITEM_BYTES_MAX))
     return { code: "message-too-large", message: `A stream item exceeds ${STREAM_ITEM_BYTES_MAX} bytes` };
-  const writers = tables.sequences.streams.get(keyOf(row, write))?.writers;
+  const key = keyOf(row, write);
+  const owner = remoteOwnerOfStream(tables, key);
+  if (owner !== undefined) {
+    const refusal = refuseFullOutbox(tables, owner);
+    if (refusal !== undefined || writtenStream(row, key) !== undefined) return refusal;
+  }
+  const writers = owner === undefined ? tables.sequences.streams.get(key)?.writers : undefined;
   if (writers?.has(row.id) === true) return undefined;
   const { key: name, scope } = write;
   const problem = streamNameProblem(name) ?? (scope === "" ? undefined : flowProblem({ scope }));
@@ -51,54 +60,80 @@ export function refuseWrite({ tables }: Fold, row: Invocation, write: StreamWrit
 export function writeItems(fold: Fold, row: Invocation, write: StreamWrite, step: number): void {
   if (write.items.length === 0) return;
   const key = keyOf(row, write);
+  if (forwardWrite(fold, row, key, write, step)) return;
+  const written = appendItems(fold, key, row.id, write, step);
+  if (written !== undefined) setExtras(row, { streams: [...(row.extras?.streams ?? []), written] });
+}
+
+/** Appends to a stream of this partition. Returns the position of the items if they are the writer's first. */
+export function appendItems(
+  fold: Fold,
+  key: string,
+  writer: string,
+  write: Omit<StreamWrite, "key" | "scope">,
+  step: number,
+): WrittenStream | undefined {
   const stream = editStream(fold, key);
-  let executions = stream.writers.get(row.id);
+  let executions = stream.writers.get(writer);
+  let written: WrittenStream | undefined;
   if (executions === undefined) {
-    stream.writers.set(row.id, (executions = new Map<number, number>()));
-    const written = { key, createdAt: stream.createdAt, offset: stream.next };
-    setExtras(row, { streams: [...(row.extras?.streams ?? []), written] });
+    stream.writers.set(writer, (executions = new Map<number, number>()));
+    written = { key, createdAt: stream.createdAt, offset: stream.next };
   }
   if (step !== 0 && !executions.has(step)) executions.set(step, stream.next + 1);
   setLimits(fold, stream, write);
   const tag = executions.get(step) ?? 0;
-  for (const value of write.items) append(fold, stream, { kind: "item", writer: row.id, tag, value });
+  for (const value of write.items) append(fold, stream, { kind: "item", writer, tag, value });
   finishAppending(fold, key, stream);
+  return written;
 }
 
 /** Closes the current execution of a step in all streams that it has written to. Without `step`, closes those of all steps. */
 export function closeExecutions(
   fold: Fold,
   row: Readonly<Invocation>,
-  kind: "recorded" | "stopped" | "withdrawn",
+  kind: ExecutionEnd,
   step?: number,
 ): void {
   if (row.extras?.streams === undefined) return;
+  for (const written of row.extras.streams)
+    if (!forwardClose(fold, row.id, written, kind, step)) closeIn(fold, written.key, row.id, kind, step);
+}
+
+/** Like `closeExecutions`, for one stream of this partition. */
+export function closeIn(fold: Fold, key: string, writer: string, kind: ExecutionEnd, step?: number): void {
   const { streams } = fold.tables.sequences;
-  for (const { key } of row.extras.streams) {
-    const open = must(streams.get(key)?.writers.get(row.id), `writer of ${key}`);
-    if (step === undefined ? open.size === 0 : !open.has(step)) continue;
-    const stream = streams.edit(key);
-    const executions = must(stream.writers.get(row.id), `writer of ${key}`);
-    for (const each of step === undefined ? [...executions.keys()] : [step]) {
-      const tag = must(executions.get(each), "execution");
-      executions.delete(each);
-      if (kind === "withdrawn") stream.withdrawn.set(tag, stream.next);
-      append(fold, stream, { kind, writer: row.id, tag, value: NO_BYTES });
-    }
-    finishAppending(fold, key, stream);
+  const open = must(streams.get(key)?.writers.get(writer), `writer of ${key}`);
+  if (step === undefined ? open.size === 0 : !open.has(step)) return;
+  const stream = streams.edit(key);
+  const executions = must(stream.writers.get(writer), `writer of ${key}`);
+  for (const each of step === undefined ? [...executions.keys()] : [step]) {
+    const tag = must(executions.get(each), "execution");
+    executions.delete(each);
+    if (kind === "withdrawn") stream.withdrawn.set(tag, stream.next);
+    append(fold, stream, { kind, writer, tag, value: NO_BYTES });
   }
+  finishAppending(fold, key, stream);
 }
 
 /** Appends the outcome of an invocation to the streams that it has written to. */
 export function endStreams(fold: Fold, row: Readonly<Invocation>, result: Result): void {
   if (row.extras?.streams === undefined) return;
   closeExecutions(fold, row, "withdrawn");
+  const outcome = streamOutcome(row, result);
   for (const { key } of row.extras.streams) {
-    const stream = fold.tables.sequences.streams.edit(key);
-    stream.writers.delete(row.id);
-    append(fold, stream, { kind: streamOutcome(row, result), writer: row.id, tag: 0, value: NO_BYTES });
-    finishAppending(fold, key, stream);
+    const to = remoteOwnerOfStream(fold.tables, key);
+    if (to === undefined) endIn(fold, key, row.id, outcome);
+    else sendMessage(fold, to, { kind: "stream-end", key, writer: row.id, outcome });
   }
+}
+
+/** Like `endStreams`, for one stream of this partition. */
+export function endIn(fold: Fold, key: string, writer: string, kind: StreamOutcome): void {
+  const stream = fold.tables.sequences.streams.edit(key);
+  stream.writers.delete(writer);
+  append(fold, stream, { kind, writer, tag: 0, value: NO_BYTES });
+  finishAppending(fold, key, stream);
 }
 
 export function streamOutcome(
@@ -134,7 +169,11 @@ function editStream({ tables, at }: Fold, key: string): StreamRow {
   return streams.edit(key);
 }
 
-function setLimits(fold: Fold, stream: StreamRow, { retentionMs, bytesMax }: StreamWrite): void {
+function setLimits(
+  fold: Fold,
+  stream: StreamRow,
+  { retentionMs, bytesMax }: Pick<StreamWrite, "retentionMs" | "bytesMax">,
+): void {
   if (bytesMax !== 0) stream.bytesMax = bytesMax;
   if (retentionMs === 0 || retentionMs === stream.retentionMs) return;
   stream.retentionMs = retentionMs;

@@ -24,6 +24,7 @@ import { queueingOf } from "./limit-rules.ts";
 import { editObject } from "./locks.ts";
 import { directStop, pendingStop } from "./pending-stops.ts";
 import { newestSchemaStamp } from "./schema-stamp.ts";
+import { withEventsSeen } from "./shared-events.ts";
 import { inboxFullMessage, invalidFlowMessage } from "./stored-messages.ts";
 import { pickTags } from "./tags.ts";
 import { hasBegun } from "./unclaimed-promises.ts";
@@ -224,7 +225,7 @@ export function newInvocation(fold: Fold, identity: Identity): Invocation {
     inputHash: identity.inputHash,
     seedId: identity.inherited?.seedId ?? seedIdOf(fold.tables, identity),
     inherited: identity.inherited,
-    extras: withEventsAfter(fold, identity.extras),
+    extras: withEventsAfter(fold, withEventsSeen(fold.tables, identity.extras)),
     createdAt: fold.at,
     modifiedAt: fold.at,
     status: "queued",

@@ -1,11 +1,16 @@
-import { streamKey } from "@holdfast/engine";
+import { streamKey, writtenStream } from "@holdfast/engine";
 import { HoldfastError, type StreamName } from "@holdfast/protocol";
 
 import type { EngineAccess } from "./engine-access.ts";
+import type { Procedure } from "./partition-calls.ts";
 import { grantedInvocation, type StreamGrant } from "./stream-tokens.ts";
 
 /** The next slice waits until this many cancellations are durable, so each slice has its own tick. */
 export const CANCELS_PER_SLICE = 32;
+
+type Candidates = { readonly key: string; readonly ids: readonly string[] };
+
+export const CANCEL_WRITERS: Procedure<Candidates, number> = { name: "cancel-stream-writers" };
 
 /**
  * Cancels the in-flight writers of a stream, or only the `requested` one, and returns their number.
@@ -21,12 +26,39 @@ export async function cancelWriters(
 ): Promise<number> {
   if (!grant.mayCancel) throw new HoldfastError("stream-token-insufficient", { action: "cancellation" });
   const only = grantedInvocation(grant, requested);
-  const writers = engine.tables.sequences.streams.get(streamKey(stream))?.writers;
+  const { tables, partitions } = engine;
+  const key = streamKey(stream);
+  const writers = tables.sequences.streams.get(key)?.writers;
+  if (partitions !== undefined) {
+    // The first write of the requested invocation may still be in an outbox, so its own partition decides.
+    const candidates = only === undefined ? [...(writers?.keys() ?? [])] : [only];
+    const groups = Map.groupBy(
+      candidates,
+      (id) => tables.partitions.remoteOwnerOf(id) ?? partitions.placement.partition,
+    );
+    const counts = [...groups].map(([owner, ids]) => partitions.call(owner, CANCEL_WRITERS, { key, ids }));
+    return (await Promise.all(counts)).reduce((sum, count) => sum + count, 0);
+  }
   if (writers === undefined || (only !== undefined && !writers.has(only))) return 0;
-  const ids = only === undefined ? [...writers.keys()] : [only];
+  return cancelAll(engine, only === undefined ? [...writers.keys()] : [only], () => true);
+}
+
+/** Cancels those invocations of this partition that are in flight and have written to the stream. */
+export function cancelOwnWriters(engine: EngineAccess, { key, ids }: Candidates): Promise<number> {
+  return cancelAll(engine, ids, (id) => {
+    const row = engine.tables.invocations.get(id);
+    return row?.result === undefined && writtenStream(row, key) !== undefined;
+  });
+}
+
+async function cancelAll(
+  engine: EngineAccess,
+  ids: readonly string[],
+  isWriter: (id: string) => boolean,
+): Promise<number> {
   let cancelled = 0;
   for (let at = 0; at < ids.length; at += CANCELS_PER_SLICE) {
-    const slice = ids.slice(at, at + CANCELS_PER_SLICE);
+    const slice = ids.slice(at, at + CANCELS_PER_SLICE).filter(isWriter);
     const outcomes = await Promise.all(slice.map((id) => engine.propose({ kind: "cancel", id })));
     cancelled += outcomes.filter(({ ok }) => ok).length;
   }

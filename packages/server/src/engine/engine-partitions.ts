@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 
-import { reservationOf, type Outcome, type Placement, type Tables } from "@holdfast/engine";
+import { reservationOf, type Outcome, type Placement, type Tables, type Target } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
 import type { InvocationIds } from "../partition/invocation-ids.ts";
@@ -34,17 +34,20 @@ export async function openLinks(
   const { tables, clock } = processor;
   if (tables.partitions.placement === undefined)
     await processor.propose({ kind: "set-placement", placement });
+  const reservedIdOf = ({ target }: { readonly target: Target }): string | undefined =>
+    target.kind === "run" && reservationOf(tables, target) !== undefined
+      ? ids.forInvocation({ ...target, isRun: true }, tables)
+      : undefined;
   const links = new PartitionLinks({
     tables,
     clock,
     submit: (record, done) => processor.submitFromOutside(record, done),
     whenDurable: (tell, refuse) => processor.whenDurable(tell, refuse),
-    reservedIdFor: (message) =>
-      message.kind === "invoke" &&
-      message.target.kind === "run" &&
-      reservationOf(tables, message.target) !== undefined
-        ? ids.forInvocation({ ...message.target, isRun: true }, tables)
-        : undefined,
+    reservedIdFor: (message) => {
+      if (message.kind === "invoke") return reservedIdOf(message);
+      const reserved = message.kind === "emit" ? message.starts.map(reservedIdOf) : [];
+      return reserved.some((id) => id !== undefined) ? JSON.stringify(reserved) : undefined;
+    },
   });
   processor.onMessages = (effects) => links.send(effects);
   return links;

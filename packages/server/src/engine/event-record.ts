@@ -8,6 +8,8 @@ export function eventRecord(
   engine: Pick<EngineAccess, "tables" | "invocationIdFor">,
   event: NewEvent,
 ): EmitEventRecord {
-  const recipients = recipientsOf(engine.tables, event, (address) => engine.invocationIdFor(address));
+  const recipients = recipientsOf(engine.tables, event, (address) =>
+    engine.invocationIdFor({ ...address, isSpread: true }),
+  );
   return { kind: "emit-event", event, recipients };
 }

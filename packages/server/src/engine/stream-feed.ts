@@ -4,7 +4,14 @@
  *
  * Invariant: the feed returns only durable entries, so a reader never sees an item that a crash could undo.
  */
-import { firstOffset, streamKey, streamOutcome, type SequenceEntry, type StreamRow } from "@holdfast/engine";
+import {
+  firstOffset,
+  streamKey,
+  streamOutcome,
+  type SequenceEntry,
+  type StreamRow,
+  type WrittenStream,
+} from "@holdfast/engine";
 import {
   HoldfastError,
   STREAM_END_ID,
@@ -14,6 +21,12 @@ import {
 } from "@holdfast/protocol";
 
 import type { EngineAccess } from "./engine-access.ts";
+import {
+  findRemoteWriter,
+  watchSilentWriter,
+  type RemoteWriter,
+  type WriterEngine,
+} from "./remote-writers.ts";
 
 export type StreamRequest = StreamName & {
   /** The `id` of the last event that the reader has. It takes precedence over `from`. */
@@ -27,7 +40,7 @@ export type StreamRequest = StreamName & {
 /** The value of an item is in its stored form. */
 export type StoredStreamEvent = StreamEvent<Uint8Array>;
 
-type FeedEngine = Pick<EngineAccess, "tables" | "watchStream" | "onCompleted" | "whenDurable">;
+type FeedEngine = Pick<EngineAccess, "tables" | "watchStream" | "onCompleted" | "whenDurable"> & WriterEngine;
 
 /** The position before the first entry of a stream that does not exist yet. */
 const NO_STREAM = "0-0";
@@ -59,7 +72,8 @@ export class StreamFeed {
   #reportsTrimmed = false;
   /** The withdrawn executions of which the reader has received nothing. */
   readonly #skipped = new Set<number>();
-  #outcome: StreamOutcome | undefined;
+  /** An error means that the invocation was removed before its partition reported an outcome. */
+  #outcome: StreamOutcome | HoldfastError | undefined;
   #isOver = false;
 
   private constructor(engine: FeedEngine, request: StreamRequest) {
@@ -75,7 +89,9 @@ export class StreamFeed {
   static async open(engine: FeedEngine, request: StreamRequest, wake: () => void): Promise<StreamFeed> {
     const feed = new StreamFeed(engine, request);
     try {
-      feed.#start(wake);
+      const { invocationId: id } = request;
+      const isRemote = id !== undefined && engine.tables.partitions.remoteOwnerOf(id) !== undefined;
+      feed.#start(wake, isRemote ? await findRemoteWriter(engine, { id, key: feed.#key }) : undefined);
       await new Promise<void>((resolve, reject) => engine.whenDurable(resolve, reject));
     } catch (error) {
       feed.close();
@@ -105,7 +121,10 @@ export class StreamFeed {
   /** Returns the events of at most one page. Throws `stream-trimmed` if retention has overtaken the reader. */
   take(): readonly StoredStreamEvent[] {
     if (!this.hasMore) return NONE;
-    if (this.#offset >= this.#durableOffset && !this.#hasGap) return [this.#end(this.#outcome ?? "failed")];
+    if (this.#offset >= this.#durableOffset && !this.#hasGap) {
+      if (this.#outcome instanceof HoldfastError) throw this.#outcome;
+      return [this.#end(this.#outcome ?? "failed")];
+    }
     const { sequences } = this.#engine.tables;
     const stream = sequences.streams.get(this.#key);
     if (this.#hasGap || stream === undefined || stream.createdAt !== this.#createdAt) throw this.#trimmed();
@@ -130,14 +149,16 @@ export class StreamFeed {
   }
 
   /** The tables may be ahead of the log, but the feed is not used until everything in them is durable. */
-  #start(wake: () => void): void {
+  #start(wake: () => void, remote: RemoteWriter | undefined): void {
     const engine = this.#engine;
     const { after, from, invocationId } = this.#request;
     const stream = engine.tables.sequences.streams.get(this.#key);
     this.#createdAt = stream?.createdAt;
     this.#durableOffset = stream?.next ?? 0;
-    if (from === "now" && after === undefined) this.#offset = this.#durableOffset;
-    if (invocationId !== undefined) this.#follow(invocationId, stream, wake);
+    if (from === "now" && after === undefined) this.#offset = remote?.now ?? this.#durableOffset;
+    if (invocationId !== undefined && remote !== undefined)
+      this.#followRemote(invocationId, remote, stream, wake);
+    else if (invocationId !== undefined) this.#follow(invocationId, stream, wake);
     if (after === STREAM_END_ID && invocationId !== undefined) this.#isOver = true;
     else if (after === undefined || after === NO_STREAM) this.#reportsTrimmed = true;
     else this.#resume(after, stream);
@@ -161,13 +182,7 @@ export class StreamFeed {
     const row = invocations.get(id);
     if (row === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
     const written = row.extras?.streams?.find(({ key }) => key === this.#key);
-    if (
-      written !== undefined &&
-      written.createdAt !== stream?.createdAt &&
-      this.#request.after !== STREAM_END_ID
-    )
-      throw this.#trimmed();
-    this.#offset = Math.max(this.#offset, written?.offset ?? this.#durableOffset);
+    this.#skipTo(written, stream, this.#durableOffset);
     if (row.result !== undefined) {
       this.#outcome = streamOutcome(row, row.result);
       return;
@@ -178,6 +193,35 @@ export class StreamFeed {
       wake();
     });
     this.#stops.push(stop);
+  }
+
+  #followRemote(
+    id: string,
+    { written, outcome, now }: RemoteWriter,
+    stream: Readonly<StreamRow> | undefined,
+    wake: () => void,
+  ): void {
+    this.#skipTo(written, stream, now);
+    // While the stream lists the writer, some of its entries have yet to arrive. The last of them ends the feed.
+    if (stream?.writers.has(id) === true) return;
+    this.#outcome = outcome;
+    if (outcome !== undefined || written !== undefined) return;
+    const stop = watchSilentWriter(this.#engine, { id, key: this.#key }, (reported) => {
+      this.#outcome = reported;
+      wake();
+    });
+    this.#stops.push(stop);
+  }
+
+  /** Skips to the first entry of the invocation, or to `end` if it has not written. */
+  #skipTo(written: WrittenStream | undefined, stream: Readonly<StreamRow> | undefined, end: number): void {
+    if (
+      written !== undefined &&
+      written.createdAt !== stream?.createdAt &&
+      this.#request.after !== STREAM_END_ID
+    )
+      throw this.#trimmed();
+    this.#offset = Math.max(this.#offset, written?.offset ?? end);
   }
 
   #resume(after: string, stream: Readonly<StreamRow> | undefined): void {

@@ -1,15 +1,17 @@
 /** The routes under `/restate/events`, which send one event or a list. */
 
-import type { NewEvent } from "@holdfast/engine";
+import { COORDINATOR, type NewEvent } from "@holdfast/engine";
 import { EVENT_BYTES_MAX, HoldfastError, IngressHeader, requireValidEvent } from "@holdfast/protocol";
 
 import { decodeUtf8 } from "../base/strict-json.ts";
+import { confirmSubscribers } from "../engine/remote-subscribers.ts";
 import { sendEvent, sendEvents } from "../engine/send-events.ts";
 import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
 import { readBody } from "../http/request-body.ts";
 import { sendError, sendJson } from "../http/response.ts";
 import { requireBackend } from "./backends.ts";
 import type { IngressContext } from "./call.ts";
+import { forwardTo } from "./partition-routing.ts";
 import { readQuery } from "./query-parameters.ts";
 
 /** The content type of a payload that only the handlers' codec can read. */
@@ -24,6 +26,7 @@ export function handleEvents(
 ): void {
   requireBackend(context, "send events");
   const { engine, settings } = context;
+  if (!engine.tables.partitions.isCoordinator && forwardTo({ context, req, res }, COORDINATOR)) return;
   const { bodyBytesMax, budget, jsonDepthMax: depthMax } = settings;
   const contentType = req.headers["content-type"];
   const refuse = (error: unknown): void => sendError(res, error, "ingress", context.onDefect);
@@ -39,7 +42,8 @@ export function handleEvents(
         scope,
       });
       const events = parsed.map((event, index) => repeatable(req, event, index));
-      sendJson(res, 200, { results: await sendEvents(engine, events, req.forwarded?.isRepeated) });
+      const results = await sendEvents(engine, events, req.forwarded?.isRepeated);
+      sendJson(res, 200, { results: await confirmSubscribers(engine, events, results) });
     };
     return readBody(req, limit, (body) => void sendList(body).catch(refuse), refuse);
   }
@@ -51,7 +55,9 @@ export function handleEvents(
     const value = new Uint8Array(body);
     const check = { what: { service: "events", handler: name }, certain: undefined, contentType, depthMax };
     if (contentType !== BYTES) await engine.bodies.runOrReject("checkValue", value, check);
-    sendJson(res, 202, await sendEvent(engine, repeatable(req, { ...address, value }, 0)));
+    const event = repeatable(req, { ...address, value }, 0);
+    const [result] = await confirmSubscribers(engine, [event], [await sendEvent(engine, event)]);
+    sendJson(res, 202, result);
   };
   const eventLimit = { bytesMax: EVENT_BYTES_MAX, name: "the size of an event", budget };
   const smaller = bodyBytesMax < EVENT_BYTES_MAX ? limit : eventLimit;

@@ -28,6 +28,8 @@ export function mayRead(tables: Tables, row: Readonly<Invocation>, principal: st
 function ownerOf(tables: Tables, row: Readonly<Invocation>): string | undefined {
   let present: Readonly<Invocation> | undefined = row;
   for (let depth = 0; present !== undefined && depth < DEPTH_MAX; depth++) {
+    // With several partitions, the caller's row may not be here.
+    if (present.extras?.principal !== undefined) return present.extras.principal;
     const { kind, id }: Invocation["source"] = present.source;
     if (kind === "ingress") return id === "" ? undefined : id;
     present = tables.invocations.get(id);

@@ -1,5 +1,6 @@
 /** The routes under `/restate/streams/`. A name may contain slashes, so the method decides whether the last segment is a verb. */
 
+import { remoteOwnerOfStream, streamKey } from "@holdfast/engine";
 import { HoldfastError, type CancelStreamResponse, type StreamName } from "@holdfast/protocol";
 
 import { cancelWriters } from "../engine/cancel-writers.ts";
@@ -16,6 +17,7 @@ import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
 import { sendJson } from "../http/response.ts";
 import { requireBackend } from "./backends.ts";
 import type { IngressContext } from "./call.ts";
+import { forwardTo } from "./partition-routing.ts";
 import { readQuery } from "./query-parameters.ts";
 
 const STREAM_PATH = /^\/+restate\/(?:scope\/[^/?]+\/)?streams\/[^?]*(?:\?(.*))?$/;
@@ -46,6 +48,8 @@ export async function handleStream(
     scope,
   };
   if (verb !== undefined) requireNoBody(req);
+  // The stream's partition also creates and verifies its tokens, so the partitions do not share a secret.
+  if (forwardTo({ context, req, res }, remoteOwnerOfStream(context.engine.tables, streamKey(stream)))) return;
   const token = streamTokenOf(req);
   if (verb === "token") {
     if (token !== undefined)

@@ -33,6 +33,8 @@ export type InvocationAddress = {
   readonly queueing?: Queueing | undefined;
   /** Identifies a request that may be repeated. A repeated request gets the same id. */
   readonly request?: string | undefined;
+  /** True if a call that any partition can run goes to a random one, instead of staying in this one. */
+  readonly isSpread?: boolean | undefined;
 };
 
 /** A secret that was replaced. Invocations whose ids were derived with it keep their keys. */
@@ -84,7 +86,11 @@ export class InvocationIds {
     const { service, key, handler, idempotencyKey, principal, scope, isRun } = address;
     const within = scope === undefined ? [] : [scope];
     const place = tables === undefined ? placeOf(undefined, address) : placeOfCall(tables, address);
-    const partitionKey = this.#partitionKey(place, address.request, tables);
+    const partitionKey = this.#partitionKey(
+      place,
+      address.request,
+      address.isSpread === true ? undefined : tables,
+    );
     if (isRun && tables !== undefined) {
       const reserved = reservationOf(
         tables,

@@ -41,6 +41,7 @@ import { watchProblems } from "./problem-watch.ts";
 import { ServerBackups } from "./server-backups.ts";
 import type { Setting } from "./setting-kinds.ts";
 import { settings } from "./settings.ts";
+import { serveStreamProcedures } from "./stream-procedures.ts";
 import type { ListenerTls } from "./tls-settings.ts";
 
 export type ServedParts = {
@@ -73,6 +74,7 @@ export async function serveEngine(
   const { config, listeners, log, authenticate, peers } = parts;
   if (peers !== undefined && engine.links !== undefined)
     engine.partitions = opened.use(peers.lead(engine.links, log.defect)).calls;
+  serveStreamProcedures(engine);
   const versions = new VersionWatch(engine, {
     listedBy: "holdfast deployments unserved",
     onDefect: log.defect,

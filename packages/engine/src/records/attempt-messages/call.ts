@@ -15,6 +15,7 @@ import type { InvokeMessage } from "../../partition-rows.ts";
 import type { InheritedCall, Invocation } from "../../rows.ts";
 import { conflictOf, originalsOf } from "../../rules/call-conflicts.ts";
 import { refuseSplitGroup } from "../../rules/call-placement.ts";
+import { calleeExtras } from "../../rules/callee-extras.ts";
 import { precedesCancel } from "../../rules/cancel-signal.ts";
 import { cancelCallTree } from "../../rules/cancel-tree.ts";
 import { completeInvocation } from "../../rules/completion.ts";
@@ -96,7 +97,7 @@ function submitCallee(
     source: { kind: "invocation", id: row.id },
     sentBy: isNamedSend ? `${row.seedId}:${callee.invocationIdCompletionId}` : undefined,
     inherited: earlier?.call.inherited,
-    extras: callee.queueing === undefined ? undefined : { queueing: callee.queueing },
+    extras: calleeExtras(fold.tables, row, callee.queueing && { queueing: callee.queueing }),
   };
   const splitGroup = refuseSplitGroup(fold.tables, submission);
   if (splitGroup !== undefined) return splitGroup;

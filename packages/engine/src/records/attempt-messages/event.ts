@@ -7,8 +7,10 @@ import {
 } from "@holdfast/protocol";
 
 import type { Recipient, TopicName } from "../../event-rows.ts";
+import { COORDINATOR } from "../../placement.ts";
 import { requestEvent } from "../../rules/event-waits.ts";
 import type { Refusal } from "../../rules/fold.ts";
+import { sendMessage } from "../../rules/partition-outbox.ts";
 import { acceptEvent, planEvent } from "../emit-event.ts";
 import { takeId } from "./call.ts";
 import type { CommandContext } from "./context.ts";
@@ -25,7 +27,12 @@ export function emitEventCommand(
   const plan = planEvent(context.fold, event, recipients, context.row.id);
   if ("code" in plan) return plan;
   record();
-  if (!plan.isDuplicate) acceptEvent(context.fold, event, plan.starts);
+  if (plan.isDuplicate) return undefined;
+  if (context.fold.tables.partitions.isCoordinator) acceptEvent(context.fold, event, plan.starts);
+  else {
+    const { value: bytes, ...fields } = event;
+    sendMessage(context.fold, COORDINATOR, { kind: "emit", event: fields, starts: plan.starts, bytes });
+  }
   return undefined;
 }
 

@@ -2,10 +2,11 @@
  * `GET /invocations/{id}/step-output`: returns the newest output of the running steps. Each response is complete and bounded,
  * so a client keeps no state, and withdrawn output is absent from the next response.
  */
-import { splitStreamKey, type StreamRow } from "@holdfast/engine";
+import { remoteOwnerOfStream, splitStreamKey } from "@holdfast/engine";
 import { HoldfastError, type StepOutput } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
+import type { Procedure } from "../../engine/partition-calls.ts";
 import { StreamFeed, streamPosition } from "../../engine/stream-feed.ts";
 import { param, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
 import { previewOf } from "../value-preview.ts";
@@ -17,30 +18,35 @@ const PAGES_READ = 8;
 const ITEMS_MAX = 500;
 const ENCRYPTED = Buffer.from('["$encrypted",');
 
+type Writer = { readonly id: string; readonly key: string };
+
+export const STEP_OUTPUT: Procedure<Writer, readonly StepOutput[]> = { name: "step-output" };
+
 export async function getStepOutput(exchange: AdminExchange): Promise<AdminAnswer> {
   const { engine } = exchange;
   readQuery(exchange);
   const { id, extras } = requireInvocation(engine, param(exchange, "id"));
   const items: StepOutput[] = [];
-  for (const { key } of extras?.streams ?? []) {
-    const stream = engine.tables.sequences.streams.get(key);
-    if (stream !== undefined) items.push(...(await outputIn(engine, id, key, stream)));
+  for (const { key, steps = [] } of extras?.streams ?? []) {
+    const owner = remoteOwnerOfStream(engine.tables, key);
+    if (owner === undefined) items.push(...(await outputIn(engine, { id, key })));
+    else if (steps.length > 0)
+      items.push(...((await engine.partitions?.call(owner, STEP_OUTPUT, { id, key })) ?? []));
   }
   return { body: { items } };
 }
 
-async function outputIn(
-  engine: EngineAccess,
-  invocationId: string,
-  key: string,
-  { writers, pages, next, createdAt }: Readonly<StreamRow>,
-): Promise<readonly StepOutput[]> {
-  const steps = [...(writers.get(invocationId) ?? [])];
+/** Returns the output in a stream of this partition. The writer can belong to any partition. */
+export async function outputIn(engine: EngineAccess, { id, key }: Writer): Promise<readonly StepOutput[]> {
+  const row = engine.tables.sequences.streams.get(key);
+  if (row === undefined) return [];
+  const { writers, pages, next, createdAt } = row;
+  const steps = [...(writers.get(id) ?? [])];
   if (steps.length === 0) return [];
   const stream = splitStreamKey(key);
   const from = (pages.at(-PAGES_READ) ?? pages[0])?.first ?? next;
   const written = new Map(steps.map(([, execution]) => [execution, [] as Uint8Array[]]));
-  const request = { ...stream, invocationId, after: streamPosition(createdAt, from) };
+  const request = { ...stream, after: streamPosition(createdAt, from) };
   const feed = await StreamFeed.open(engine, request, () => {});
   // A closed feed ends at the entries that it already knows, however fast the step writes.
   feed.close();

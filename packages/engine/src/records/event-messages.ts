@@ -1,0 +1,30 @@
+/** Applies the messages that carry events between partitions. See `rules/shared-events.ts`. */
+import type { EmitMessage, EventMessage } from "../event-rows.ts";
+import { storeEvent } from "../rules/event-topics.ts";
+import { wakeWaiters } from "../rules/event-waits.ts";
+import type { Fold } from "../rules/fold.ts";
+import { reportEventPressure } from "../rules/shared-events.ts";
+import { eventIdKey, topicKey } from "../tables/event-tables.ts";
+import { acceptEvent } from "./emit-event.ts";
+
+/** `reservedIds` is a JSON array with the ID that replaces that of each start, or null. */
+export function applyEventMessage(fold: Fold, message: EventMessage, reservedIds?: string): void {
+  const { events } = fold.tables;
+  if (message.kind === "event-pressure") events.editLog().isBusy = message.isBusy;
+  else if (message.kind === "emit") acceptRemote(fold, message, reservedIds);
+  else {
+    const { event, bytes: value, position } = message;
+    // The retention of an earlier event with this ID can end later here than in the coordinator.
+    if (event.id !== undefined) events.ids.delete(eventIdKey(event, event.id));
+    storeEvent(fold, { ...event, value }, position);
+    wakeWaiters(fold, topicKey(event));
+  }
+}
+
+function acceptRemote(fold: Fold, { event, bytes: value, starts }: EmitMessage, reservedIds = "[]"): void {
+  if (event.id !== undefined && fold.tables.events.ids.get(eventIdKey(event, event.id)) !== undefined) return;
+  const ids = JSON.parse(reservedIds) as ReadonlyArray<string | null>;
+  const resolved = starts.map((start, index) => ({ ...start, id: ids[index] ?? start.id }));
+  acceptEvent(fold, { ...event, value }, resolved);
+  reportEventPressure(fold);
+}

@@ -1,0 +1,59 @@
+/**
+ * Shares events among partitions. The coordinator accepts every event and sends it to all other partitions, so all of them
+ * store the same events at the same positions.
+ */
+import type { NewEvent } from "../event-rows.ts";
+import { PENDING_EVENTS_MAX } from "../limits.ts";
+import { COORDINATOR } from "../placement.ts";
+import type { InvocationExtras } from "../rows.ts";
+import type { Tables } from "../tables/tables.ts";
+import type { Fold, Refusal } from "./fold.ts";
+import { refuseFullOutbox, sendMessage } from "./partition-outbox.ts";
+import { spendOnCopy } from "./slices.ts";
+
+/** Call before the subscribers are started, so that no subscriber arrives before its event. */
+export function broadcastEvent(fold: Fold, { value: bytes, ...event }: NewEvent, position: number): void {
+  for (const to of fold.tables.partitions.others) {
+    spendOnCopy(fold, bytes);
+    sendMessage(fold, to, { kind: "event", event, position, bytes });
+  }
+}
+
+/** Rejects a new event while an outbox that it would pass through is full. */
+export function refuseBusyPartitions(tables: Tables): Refusal | undefined {
+  const { partitions, events } = tables;
+  if (partitions.isCoordinator) {
+    for (const to of partitions.others) {
+      const refusal = refuseFullOutbox(tables, to);
+      if (refusal !== undefined) return refusal;
+    }
+    return undefined;
+  }
+  if (events.log.isBusy !== true) return refuseFullOutbox(tables, COORDINATOR);
+  return { code: "overloaded", message: `Partition ${COORDINATOR} has too many undelivered events` };
+}
+
+/** The coordinator cannot reject the events of other partitions, so it tells them when to stop sending and when to resume. */
+export function reportEventPressure(fold: Fold): void {
+  const { events, partitions } = fold.tables;
+  if (!partitions.isCoordinator) return;
+  const { head, tail, isBusy: wasBusy = false } = events.log;
+  const isBusy = tail - head >= PENDING_EVENTS_MAX || refuseBusyPartitions(fold.tables) !== undefined;
+  if (isBusy === wasBusy) return;
+  events.editLog().isBusy = isBusy;
+  for (const to of partitions.others) sendMessage(fold, to, { kind: "event-pressure", isBusy });
+}
+
+/**
+ * Sets `eventsSeen` for a new invocation. The clocks of two partitions can differ, so the creation time does not show which
+ * events were sent later. An installation that has never shared an event does not need the field.
+ */
+export function withEventsSeen(
+  { events: { log }, partitions }: Tables,
+  extras: InvocationExtras | undefined,
+): InvocationExtras | undefined {
+  if (partitions.placement === undefined) return extras;
+  const { eventsSeen = extras?.eventsAfter ?? log.position, ...rest } = extras ?? {};
+  if (log.sharedAfter === undefined) return Object.keys(rest).length === 0 ? undefined : rest;
+  return { ...rest, eventsSeen: Math.max(log.sharedAfter, Math.min(eventsSeen, log.position)) };
+}

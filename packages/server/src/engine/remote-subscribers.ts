@@ -1,0 +1,76 @@
+/**
+ * Confirms the subscribers that an event starts in other partitions. Until then, an ID in the response would name an
+ * invocation that does not exist yet. A workflow's key can also have a run or a reserved ID that only its partition knows.
+ */
+import { COORDINATOR, runOf, type NewEvent, type ObjectName } from "@holdfast/engine";
+import type { EmitResult, StartedHandler } from "@holdfast/protocol";
+
+import type { EngineAccess } from "./engine-access.ts";
+import type { Procedure } from "./partition-calls.ts";
+
+/** The event is already accepted, so its response waits only this long for a partition, in ms. */
+const TIMEOUT_MS = 2_000;
+const POLL_MS = 2;
+
+type Subscriber = { readonly id: string; readonly workflow: ObjectName | undefined };
+/** `last` is the number of the coordinator's newest message to the partition. */
+type Question = { readonly last: number; readonly subscribers: readonly Subscriber[] };
+
+export const FIND_SUBSCRIBERS: Procedure<Question, Array<string | undefined>> = { name: "find-subscribers" };
+
+/** Returns the ID of each subscriber's invocation, or undefined if it has not been created. */
+export async function findSubscribers(
+  engine: EngineAccess,
+  { last, subscribers }: Question,
+): Promise<Array<string | undefined>> {
+  const { tables } = engine;
+  const until = engine.now() + TIMEOUT_MS;
+  while (tables.partitions.link(COORDINATOR).received < last && engine.now() < until)
+    await engine.delay(POLL_MS);
+  const ids = subscribers.map(
+    ({ id, workflow }) => (workflow === undefined ? tables.invocations.get(id) : runOf(tables, workflow))?.id,
+  );
+  await new Promise<void>((resolve, reject) => engine.whenDurable(resolve, reject));
+  return ids;
+}
+
+/** Returns the results of events without the IDs that could not be confirmed. Makes one call for each partition. */
+export async function confirmSubscribers(
+  { tables, partitions }: EngineAccess,
+  events: readonly NewEvent[],
+  results: readonly EmitResult[],
+): Promise<readonly EmitResult[]> {
+  if (partitions === undefined) return results;
+  const remote: Array<Subscriber & { readonly owner: number; readonly started: StartedHandler }> = [];
+  for (const [index, { key, scope }] of events.entries()) {
+    const result = results[index];
+    for (const started of result === undefined || result.status === "Rejected" ? [] : result.started) {
+      const { service, handler, invocationId: id = "" } = started;
+      const owner = tables.partitions.remoteOwnerOf(id);
+      const isRun = tables.service(service)?.handlers.get(handler)?.kind === "run";
+      const workflow = isRun ? { service, key, ...(scope === undefined ? {} : { scope }) } : undefined;
+      if (owner !== undefined) remote.push({ id, workflow, owner, started });
+    }
+  }
+  const confirmed = new Map<StartedHandler, StartedHandler>();
+  const asked = [...Map.groupBy(remote, ({ owner }) => owner)].map(async ([owner, group]) => {
+    const subscribers = group.map(({ id, workflow }) => ({ id, workflow }));
+    const question = { last: tables.partitions.link(owner).tail - 1, subscribers };
+    const ids = await partitions
+      .call(owner, FIND_SUBSCRIBERS, question, { timeoutMs: TIMEOUT_MS })
+      .catch(() => []); // The subscribers start when their partition is available.
+    for (const [index, { started }] of group.entries()) {
+      const [{ service, handler }, invocationId] = [started, ids[index]];
+      confirmed.set(
+        started,
+        invocationId === undefined ? { service, handler } : { ...started, invocationId },
+      );
+    }
+  });
+  await Promise.all(asked);
+  return results.map((result) =>
+    result.status === "Rejected"
+      ? result
+      : { ...result, started: result.started.map((each) => confirmed.get(each) ?? each) },
+  );
+}
