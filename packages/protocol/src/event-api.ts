@@ -40,7 +40,7 @@ export type EventList<Inputs extends readonly unknown[]> = {
   readonly [Index in keyof Inputs]: EventToSend<Inputs[Index]>;
 };
 
-/** A subscriber of an event. `invocationId` is absent if the handler takes batches, or if its partition has not started it yet. */
+/** A subscriber of an event. `invocationId` is absent for a batch handler, or if another partition has not confirmed it. */
 export type StartedHandler = {
   readonly service: string;
   readonly handler: string;

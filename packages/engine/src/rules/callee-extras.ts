@@ -1,4 +1,4 @@
-/** Passes on what a callee in another partition cannot look up: the ingress principal, and the events that its caller had seen. */
+/** Passes on what a remote callee cannot look up: the ingress principal, and the last event that its caller had seen. */
 import type { Invocation, InvocationExtras } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 
