@@ -76,6 +76,8 @@ export type ReplyMessage = {
   readonly kind: "reply";
   readonly requester: Requester;
   readonly id: string;
+  /** The ID that the sender chose for the callee, if it differs from `id`. */
+  readonly alias?: string | undefined;
   readonly result?: Result | undefined;
 };
 

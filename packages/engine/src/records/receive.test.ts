@@ -98,6 +98,17 @@ describe("a call to another partition", () => {
     assert.deepEqual([all.row(caller).lastFailure.code, all.undelivered], ["overloaded", 0]);
   });
 
+  it("lets its own callees send to the full inbox of the object that is waiting for it", () => {
+    const { all, cart, outcomeOf } = prepare({ settings: { inboxMax: 1 } });
+    const [holder] = [1, 2].map(() => all.invoke(cart));
+    const remote = all.attempt(holder).call(`cart/${all.keyIn(0)}/add`).id;
+    all.settle();
+    const local = all.attempt(remote).call(`cart/${all.keyIn(1, "other")}/add`).id;
+    all.settle();
+    const sent = all.attempt(local).sendTo(cart);
+    assert.deepEqual([local, sent].map(outcomeOf), ["running", "queued"]);
+  });
+
   it("fails if its workflow has started, or if its idempotency key has another input", () => {
     const { all, attempt, cart, order, completions } = prepare();
     const run = all.invoke(order);
@@ -204,6 +215,20 @@ describe("a stop across partitions", () => {
       all.at(1).tables.partitions.aliases.scan("partitions/aliases/", "partitions/aliases0", 1),
       [],
     );
+  });
+
+  it("reaches a run with a reserved ID if the reply arrives before the slice that sends the stop", () => {
+    const { all, attempt, order, key, caller, outcomeOf } = prepare();
+    const reservedId = all.at(1).idOf({ service: "order", key, handler: "run" }, undefined);
+    attempt.call(order);
+    const { partitions } = all.at(0).tables;
+    const first = partitions.link(1).tail - 1;
+    const messages = [{ bytes: partitions.message(1, first), reservedId }];
+    all.at(1).must({ kind: "receive", from: 0, first, messages, acknowledged: 0 });
+    all.at(0).must({ kind: "kill", id: caller });
+    all.deliver(1, 0);
+    all.settle();
+    assert.equal(outcomeOf(reservedId), "killed");
   });
 
   it("kills the sends of a Restate handler, before and after their replies", () => {

@@ -36,6 +36,7 @@ export function serveInvoke(fold: Fold, from: number, message: InvokeMessage, re
     kind: "reply",
     requester,
     id: row.id,
+    alias: row.id === message.id ? undefined : message.id,
     result: requester.kind === "call" ? result : undefined,
   });
   if (waits && message.isCancelled === true) cancelCallTree(fold, row.id, "");

@@ -188,6 +188,8 @@ export function refuseFullInbox(
   const waiting = object?.inboxLength ?? 0;
   const { inboxMax } = tables.settings;
   if (waiting < inboxMax) return undefined;
+  // The holder may be waiting for the sender through another partition, where this search cannot follow it.
+  if (source.kind === "invocation" && tables.partitions.placement !== undefined) return undefined;
   const holder = object?.holder;
   if (source.kind === "invocation" && holder !== undefined && isBlockedBy(fold, holder, source.id))
     return undefined;

@@ -141,8 +141,8 @@ export class PartitionLinks {
         if (acknowledged < head) continue;
         const isCapped = acknowledged === head + REMOVED_MAX - 1;
         try {
-          this.#deps.submit({ kind: "receive", from, first: 0, messages: [], acknowledged }, () => {
-            if (isCapped) this.#removeLater(0);
+          this.#deps.submit({ kind: "receive", from, first: 0, messages: [], acknowledged }, ({ ok }) => {
+            if (isCapped || !ok) this.#removeLater(ok ? 0 : REMOVE_MS);
           });
         } catch {
           this.#removeLater(REMOVE_MS); // The partition currently accepts no records.

@@ -39,7 +39,9 @@ export function sendRequest(
   sendMessage(fold, to, { ...message, requester: { ...command, id: row.id, request } });
 }
 
-export function applyReply(fold: Fold, { requester, id, result }: ReplyMessage): void {
+export function applyReply(fold: Fold, { requester, id, alias, result }: ReplyMessage): void {
+  // A pending stop names the alias, so a removal of the waiter that names the ID would not know that it must wait.
+  if (alias !== undefined) forwardStopsOf(fold, alias);
   const { kind, completionId, resultId = completionId } = requester;
   if (isWaiting(fold, requester, completionId) && (kind === "call" || kind === "send")) {
     const row = takeOperation(fold, requester.id, completionId);
