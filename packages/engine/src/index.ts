@@ -171,12 +171,16 @@ export type { PartitionMessage, ReceivedMessage, ReceiveRecord } from "./partiti
 export {
   COORDINATOR,
   evenLayout,
+  idNextTo,
   moveIntoPartition,
   partitionOfId,
   partitionOfPlace,
   PARTITIONS_MAX,
+  placedId,
   placeOf,
   type Layout,
   type Placement,
 } from "./placement.ts";
 export { placeOfCall } from "./rules/call-placement.ts";
+export { aliasKey } from "./tables/partition-tables.ts";
+export { refuseUnconfirmed } from "./rules/late-replies.ts";

@@ -4,6 +4,7 @@ import type { Result } from "@holdfast/protocol";
 import type { EventMessage } from "./event-rows.ts";
 import type { Placement } from "./placement.ts";
 import type { Inheritance, InvocationExtras, InvocationSource, Target } from "./rows.ts";
+import type { RunReport } from "./schedule-rows.ts";
 import type { StreamMessage } from "./sequence-rows.ts";
 import type { Task } from "./task-rows.ts";
 
@@ -27,7 +28,8 @@ export type LinkRow = {
 
 /** The handler command that a `reply` completes. */
 export type Requester = {
-  readonly kind: "call" | "send" | "attach" | "output" | "reschedule";
+  /** `join` is a call that a restart has kept. Its callee already exists. */
+  readonly kind: "call" | "send" | "join" | "attach" | "output" | "reschedule";
   readonly id: string;
   /** Unique within the requester's partition. It distinguishes the request from those of an invocation with a reused ID. */
   readonly request: string;
@@ -59,7 +61,20 @@ export type InvokeMessage = {
   readonly originals?: readonly string[] | undefined;
   /** True if the caller was cancelled before the call was recorded. */
   readonly isCancelled?: true | undefined;
+  /** The key of the sender's document that receives the outcome. See `records/remote-starts.ts`. */
+  readonly replyTo?: string | undefined;
 };
+
+/** The messages about invocations that a schedule, a subscription or the database outbox starts in another partition. */
+export type StartMessage =
+  | { readonly kind: "start-outcome"; readonly key: string; readonly text: string }
+  | {
+      readonly kind: "run-report";
+      readonly schedule: string;
+      readonly id: string;
+      readonly report: RunReport;
+    }
+  | { readonly kind: "stop-run"; readonly id: string; readonly how: "cancel" | "kill" };
 
 /** Attaches to an invocation, reads its output or reschedules it, depending on the kind of the requester. */
 export type LookupMessage = {
@@ -112,6 +127,7 @@ export type PartitionMessage =
   | EventMessage
   | StreamMessage
   | InvokeMessage
+  | StartMessage
   | LookupMessage
   | ReplyMessage
   | TaskMessage

@@ -2,7 +2,12 @@
  * Maps invocation IDs and keys to partitions. The first ten bits of a partition key select a slot, and a table assigns each
  * slot to a partition. See docs/internals/decisions/partitions.md.
  */
-import { parseInvocationId, partitionKeyOf } from "@holdfast/protocol";
+import {
+  formatInvocationId,
+  PARTITION_KEY_BYTES,
+  parseInvocationId,
+  partitionKeyOf,
+} from "@holdfast/protocol";
 
 /** The number of slots. Stored data depends on this value. */
 export const SLOTS = 1_024;
@@ -64,6 +69,22 @@ export function moveIntoPartition(placement: Placement, key: Uint8Array): Uint8A
   key[0] = slot >> 2;
   key[1] = ((slot & 3) << 6) | ((key[1] ?? 0) & 0x3f);
   return key;
+}
+
+/** Moves a new ID to its place. Without a place, spreads the IDs over the partitions. */
+export function placedId(layout: Layout, id: string, place: string | undefined): string {
+  const raw = parseInvocationId(id);
+  if (raw === undefined) return id;
+  if (place === undefined) moveIntoPartition({ ...layout, partition: partitionOfPlace(layout, id) }, raw);
+  else raw.set(partitionKeyOf(place));
+  return formatInvocationId(raw);
+}
+
+/** Gives a new ID the partition key of another ID, so that both always belong to the same partition. */
+export function idNextTo(id: string, other: string): string {
+  const raw = parseInvocationId(id);
+  raw?.set(parseInvocationId(other)?.subarray(0, PARTITION_KEY_BYTES) ?? []);
+  return raw === undefined ? id : formatInvocationId(raw);
 }
 
 function partitionOfKey({ slots }: Layout, key: Uint8Array): number {

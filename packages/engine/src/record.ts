@@ -52,7 +52,10 @@ export type InvokeRecord = {
   readonly startAt: number;
   readonly source: InvocationSource;
   /** Absent, rather than empty, if the call has no extras. */
-  readonly extras?: CallExtras;
+  readonly extras?: CallExtras & {
+    /** Required if the ID belongs to another partition: the key of the document that receives the outcome. */
+    readonly replyTo?: string;
+  };
 };
 
 /** Messages from an attempt, in order: commands and proposals, optionally followed by one Suspension, Error or End. */

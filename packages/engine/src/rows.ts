@@ -185,6 +185,8 @@ export type InvocationExtras = CallExtras & {
   readonly principal?: string;
   /** The other IDs under which remote callers can stop the invocation. See `addAlias`. */
   readonly aliases?: readonly string[];
+  /** Set while requests to other partitions lack a reply after completion. `first` is the lowest request number. */
+  readonly unconfirmed?: { readonly count: number; readonly first: number };
 };
 
 /**

@@ -108,7 +108,18 @@ export type ScheduleRun = DueTime & {
    * - `catch-up`: the run was due during an outage and falls within `catchUp`, so the overlap policy never skips it.
    */
   kind?: "backfill" | "delayed" | "catch-up";
+  /** Set until the other partition that owns the run has reported whether it started. */
+  isSent?: true;
 };
+
+/** What a run's partition reports to the schedule. The run gets another ID if its workflow has reserved one. */
+export type RunReport =
+  | { readonly startedAs: string }
+  | { readonly why: "exists" | "refused"; readonly detail: string }
+  | RunEnd;
+
+/** `message` is the shortened message of the failure. */
+export type RunEnd = { readonly result: NonNullable<ScheduleEntryRow["result"]>; readonly message: string };
 
 export type NotRun =
   | "overlap"

@@ -217,7 +217,9 @@ function checkSchedule(tables: Tables, row: Readonly<ScheduleRow>): string | und
   const hasWork = row.ended === undefined || (row.waiting.length > 0 && row.running.length === 0);
   if (hasWork && tables.timers.get(row.timer) === undefined) return "has no timer, so it would never fire";
   const gone = row.running.find(
-    ({ id }) => (tables.invocations.get(id)?.status ?? "completed") === "completed",
+    ({ id }) =>
+      tables.partitions.remoteOwnerOf(id) === undefined &&
+      (tables.invocations.get(id)?.status ?? "completed") === "completed",
   );
   return gone === undefined ? undefined : `is waiting for its run ${gone.id}, which has completed`;
 }

@@ -5,7 +5,7 @@ import type { Outcome } from "../effect.ts";
 import { isSixthEdition } from "../limits.ts";
 import type { ChangeScheduleRecord } from "../record.ts";
 import type { Fold } from "../rules/fold.ts";
-import { isCovered, periodOfAllRuns } from "../rules/schedule-coverage.ts";
+import { isCovered, periodOfAllRuns, unstartedRuns } from "../rules/schedule-coverage.ts";
 import { deletedProfile } from "../rules/schedule-profile.ts";
 import {
   armSchedule,
@@ -107,7 +107,7 @@ function remove(fold: Fold, row: ScheduleRow): Outcome {
 
 function request(fold: Fold, row: ScheduleRow, change: ScheduleChange & { op: "run" | "backfill" }): Outcome {
   const overlap = change.overlap ?? settingsOfSchedule(row).overlap ?? "skip";
-  const waiting = new Set(row.waiting.map(({ due }) => due));
+  const waiting = new Set(unstartedRuns(row).map(({ due }) => due));
   const leftOut: number[] = [];
   for (const time of change.times) {
     if (change.once === true && (waiting.has(time.due) || isCovered(row, time))) leftOut.push(time.due);

@@ -8,6 +8,8 @@ import type { Target } from "../rows.ts";
 import { refuseMisplaced, refuseSplitGroup } from "../rules/call-placement.ts";
 import type { Fold } from "../rules/fold.ts";
 import { cachedDigest } from "../rules/input-digest.ts";
+import { refuseFullOutbox } from "../rules/partition-outbox.ts";
+import { forwardSubmission } from "../rules/remote-starts.ts";
 import { isStrict } from "../rules/restate.ts";
 import { isRefusal, resolveTarget, submit } from "../rules/submit.ts";
 
@@ -17,9 +19,12 @@ export function invoke(fold: Fold, record: InvokeRecord): Outcome {
   const target = resolveTarget(fold, service, handler, key, record.target);
   if (isRefusal(target)) return { ok: false, ...target };
   if ((target.kind === "run") !== (record.target.kind === "run")) return refuseChangedKind(target);
+  const replyTo = record.extras?.replyTo;
   const misplaced =
-    refuseMisplaced(fold.tables, record.id) ?? refuseSplitGroup(fold.tables, { ...record, target });
+    (replyTo === undefined ? refuseMisplaced(fold.tables, record.id) : undefined) ??
+    refuseSplitGroup(fold.tables, { ...record, target });
   if (misplaced !== undefined) return { ok: false, ...misplaced };
+  if (replyTo !== undefined) return forward(fold, { ...record, target }, replyTo);
   const submitted = submit(fold, { ...record, target });
   if (submitted.kind === "refused") return { ok: false, ...submitted.refusal };
   const { row } = submitted;
@@ -42,6 +47,17 @@ export function invoke(fold: Fold, record: InvokeRecord): Outcome {
   }
   const detail = { id: row.id, existed: true };
   return { ok: true, detail: row.result === undefined ? detail : { ...detail, result: row.result } };
+}
+
+/** Sends the call to its partition. The record's documents are therefore stored exactly if the message is sent. */
+function forward(fold: Fold, record: InvokeRecord, replyTo: string): Outcome {
+  const to = fold.tables.partitions.remoteOwnerOf(record.id);
+  if (to === undefined) return { ok: false, code: "internal-error", message: `${record.id} is a local ID` };
+  const refusal = refuseFullOutbox(fold.tables, to);
+  if (refusal !== undefined) return { ok: false, ...refusal };
+  const queueing = record.extras?.queueing;
+  forwardSubmission(fold, { ...record, extras: queueing && { queueing }, replyTo });
+  return { ok: true, detail: { id: record.id, pending: true } };
 }
 
 /**

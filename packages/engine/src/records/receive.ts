@@ -15,6 +15,7 @@ import { applySignalMessage } from "./attempt-messages/signal.ts";
 import { followConfiguration } from "./configuration.ts";
 import { applyEventMessage } from "./event-messages.ts";
 import { serveInvoke, serveLookup } from "./remote-requests.ts";
+import { applyStartMessage, serveStart } from "./remote-starts.ts";
 import { applyStreamMessage } from "./stream-messages.ts";
 
 /** Ignores the messages that were already applied. The proposer bounds the number of messages. */
@@ -42,6 +43,7 @@ export function receive(fold: Fold, { from, first, messages, acknowledged }: Rec
 function applyMessage(fold: Fold, from: number, message: PartitionMessage, reservedId?: string): void {
   switch (message.kind) {
     case "invoke":
+      if (serveStart(fold, from, message, reservedId)) return;
       return serveInvoke(fold, from, message, reservedId);
     case "emit":
     case "event":
@@ -52,6 +54,10 @@ function applyMessage(fold: Fold, from: number, message: PartitionMessage, reser
     case "stream-end":
     case "stream-joined":
       return applyStreamMessage(fold, from, message);
+    case "start-outcome":
+    case "run-report":
+    case "stop-run":
+      return applyStartMessage(fold, message);
     case "lookup":
       return serveLookup(fold, from, message);
     case "reply":

@@ -69,7 +69,10 @@ export function serveLookup(fold: Fold, from: number, message: LookupMessage): v
   const { requester, workflow, startAt = 0 } = message;
   const row = workflow === undefined ? tables.invocations.get(message.id) : runOf(tables, workflow);
   const id = row?.id ?? message.id;
-  const waits = requester.kind === "attach" && row !== undefined && row.result === undefined;
+  const waits =
+    (requester.kind === "attach" || requester.kind === "join") &&
+    row !== undefined &&
+    row.result === undefined;
   if (waits) addRemoteWaiter(fold, row, requester);
   const result = waits
     ? undefined
@@ -86,5 +89,5 @@ function addRemoteWaiter({ tables }: Fold, row: Readonly<Invocation>, requester:
     .of(id)
     .filter(({ task }) => isDelivery(task) && task.number === completionId))
     tables.tasks.withdraw(pending);
-  addWaiter(tables, row.id, { id, completionId, kind: kind === "call" ? kind : "attach" });
+  addWaiter(tables, row.id, { id, completionId, kind: kind === "attach" ? kind : "call" });
 }

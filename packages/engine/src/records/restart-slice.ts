@@ -23,6 +23,7 @@ import { startAttempt } from "../rules/next-attempt.ts";
 import { budgetOf } from "../rules/slices.ts";
 import { objectKeyOf, type Tables } from "../tables/tables.ts";
 import { waitForCallee } from "./attempt-messages/call.ts";
+import { joinRemoteCallee } from "./attempt-messages/remote.ts";
 import { waitAgain } from "./restart-waits.ts";
 import { appendKept, createRestart, previewRestart, refuseRestart, restartInvocation } from "./restart.ts";
 
@@ -109,6 +110,7 @@ function append(fold: Fold, { id, entries, calls, waits }: RestartPart): void {
     waitAgain(fold, row, { command: decodeMessage(type, body) as Command, callee: undefined });
   }
   for (const [completionId, calleeId] of calls) {
+    if (joinRemoteCallee(fold, row, completionId, calleeId)) continue;
     const callee = fold.tables.invocations.get(calleeId);
     if (callee !== undefined) waitForCallee({ fold, row }, completionId, callee);
     else

@@ -11,6 +11,7 @@ import type { Tables } from "../tables/tables.ts";
 import { waitForCallee } from "./attempt-messages/call.ts";
 import { requestEventCommand } from "./attempt-messages/event.ts";
 import { waitForPromise } from "./attempt-messages/promise.ts";
+import { joinRemoteCallee } from "./attempt-messages/remote.ts";
 import { run, sleep } from "./attempt-messages/steps.ts";
 
 export type Unanswered = {
@@ -34,7 +35,11 @@ export function canWaitAgain(tables: Tables, { command, callee }: Unanswered): b
     case MessageType.RequestEvent:
       return true;
     case MessageType.Call:
-      return callee !== undefined && tables.invocations.get(callee) !== undefined;
+      // Only the server can check that a callee exists in another partition.
+      return (
+        callee !== undefined &&
+        (tables.invocations.get(callee) ?? tables.partitions.remoteOwnerOf(callee)) !== undefined
+      );
     default:
       return false;
   }
@@ -52,7 +57,10 @@ export function waitAgain(
   else if (command.type === MessageType.Sleep) sleep(context, command, record);
   else if (command.type === MessageType.GetPromise) waitForPromise(context, command);
   else if (command.type === MessageType.RequestEvent) requestEventCommand(context, command, record);
-  else if (command.type === MessageType.Call) {
+  else if (
+    command.type === MessageType.Call &&
+    !joinRemoteCallee(fold, row, command.completionId, callee ?? "")
+  ) {
     const called = must(fold.tables.invocations.get(callee ?? ""), "callee");
     waitForCallee(context, command.completionId, called);
   }

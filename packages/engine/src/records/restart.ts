@@ -13,6 +13,7 @@ import type { RestartRecord } from "../record.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
 import { begin } from "../rules/admission.ts";
 import { pin } from "../rules/attempt-start.ts";
+import { refuseMisplaced } from "../rules/call-placement.ts";
 import { countCancel, isCancel } from "../rules/cancel-signal.ts";
 import { refuseDeployment } from "../rules/deployments.ts";
 import { startPosition } from "../rules/event-waits.ts";
@@ -20,6 +21,7 @@ import { addEvent, newEvent } from "../rules/events.ts";
 import { setExtras, type Fold } from "../rules/fold.ts";
 import { isAbortedRestart, restartOf } from "../rules/identity.ts";
 import { appendEntry, noteSignal } from "../rules/journal.ts";
+import { refuseUnconfirmed } from "../rules/late-replies.ts";
 import { holdList } from "../rules/lists.ts";
 import { editObject } from "../rules/locks.ts";
 import { runOf } from "../rules/promises.ts";
@@ -158,6 +160,8 @@ export function refuseRestart(
       message: `The callees of ${known.id} are still being cancelled or killed: retry in a few seconds`,
     };
   }
+  const misplaced = refuseUnconfirmed(known) ?? refuseMisplaced(tables, record.newId);
+  if (misplaced !== undefined) return { ok: false, ...misplaced };
   if (known.extras?.partial !== undefined) {
     return {
       ok: false,
@@ -187,6 +191,11 @@ export function refuseRestart(
       message: `Command ${record.fromCommand} does not exist: the journal of ${known.id} has commands 0 to ${known.commandCount - 1}`,
     };
   }
+  return refuseCode(tables, known, record);
+}
+
+/** Rejects a restart that its SDK or deployment cannot run. */
+function refuseCode(tables: Tables, known: Readonly<Invocation>, record: RestartRecord): Outcome | undefined {
   const restateVersion = record.fromCommand === 0 ? 0 : known.restateVersion;
   const unseeded = refuseUnseeded(known.id, restateVersion);
   if (unseeded !== undefined) return unseeded;

@@ -10,18 +10,22 @@ import {
 } from "@holdfast/protocol";
 
 import { isSixthEdition, SCHEDULE_RUNS_MAX } from "../limits.ts";
+import { placedId } from "../placement.ts";
+import type { Target } from "../rows.ts";
+import { placeOfCall } from "../rules/call-placement.ts";
 import type { Fold } from "../rules/fold.ts";
+import { refuseFullOutbox, sendMessage } from "../rules/partition-outbox.ts";
 import { runOf } from "../rules/promises.ts";
-import { coverRun } from "../rules/schedule-coverage.ts";
+import { forwardSubmission } from "../rules/remote-starts.ts";
 import {
   armSchedule,
-  countTimes,
   dropWaiting,
   giveUp,
   noteNotRun,
+  noteStarted,
   settingsOfSchedule,
 } from "../rules/schedules.ts";
-import { isRefusal, resolveTarget, submit } from "../rules/submit.ts";
+import { isRefusal, resolveTarget, submit, type Submission } from "../rules/submit.ts";
 import { hasBegun } from "../rules/unclaimed-promises.ts";
 import type {
   DueTime,
@@ -162,8 +166,7 @@ function admit(fold: Fold, row: ScheduleRow, time: DueTime, { overlap, isRival, 
     return noteNotRun(fold, row, { ...asked, why: "overlap", detail: ahead.id });
   if (overlap === "cancel" || overlap === "kill") {
     dropWaiting(fold, row, "replaced", isRival);
-    const end = overlap === "cancel" ? cancelInvocation : killInvocation;
-    for (const run of row.running.filter(isRival)) end(fold, run.id);
+    for (const run of row.running.filter(isRival)) stopRun(fold, run.id, overlap);
   }
   if (overlap !== "allow" && by === undefined) makeRoom(fold, row);
   const peers = (overlap === "allow" ? row.running : row.waiting).filter(
@@ -176,6 +179,12 @@ function admit(fold: Fold, row: ScheduleRow, time: DueTime, { overlap, isRival, 
   // Backfills are always at the end of the queue.
   row.waiting.splice(kind === "backfill" ? row.waiting.length : peers.length, 0, run);
   startWaiting(fold, row);
+}
+
+function stopRun(fold: Fold, id: string, how: "cancel" | "kill"): void {
+  const to = fold.tables.partitions.remoteOwnerOf(id);
+  if (to === undefined) (how === "cancel" ? cancelInvocation : killInvocation)(fold, id);
+  else sendMessage(fold, to, { kind: "stop-run", id, how });
 }
 
 /**
@@ -198,23 +207,28 @@ function startWaiting(fold: Fold, row: ScheduleRow): void {
   }
 }
 
-function start(fold: Fold, row: ScheduleRow, run: ScheduleRun): void {
+function start(fold: Fold, row: ScheduleRow, due: ScheduleRun): void {
   const { tables } = fold;
   const settings = settingsOfSchedule(row);
-  const key = keyOfRun(tables, row.name, settings, run.due);
+  const key = keyOfRun(tables, row.name, settings, due.due);
   const target = resolveTarget(fold, settings.service, settings.handler, key, settings);
-  if (isRefusal(target)) return giveUp(fold, row, run.entry, "refused", target.message);
-  const earlier = target.kind === "run" ? runOf(tables, target) : undefined;
-  if (earlier !== undefined && (earlier.status !== "completed" || hasBegun(tables, earlier)))
-    return giveUp(fold, row, run.entry, "exists", earlier.id);
+  if (isRefusal(target)) return giveUp(fold, row, due.entry, "refused", target.message);
+  const earlier = earlierRunOf(tables, target);
+  if (earlier !== undefined) return giveUp(fold, row, due.entry, "exists", earlier);
+  // Place the run only now, because its key or scope may have changed while it was waiting.
+  const { placement } = tables.partitions;
+  const run = placement ? { ...due, id: placedId(placement, due.id, placeOfCall(tables, target)) } : due;
+  const to = tables.partitions.remoteOwnerOf(run.id);
+  const full = to === undefined ? undefined : refuseFullOutbox(tables, to);
+  if (full !== undefined) return giveUp(fold, row, run.entry, "refused", full.message);
   const headers: Header[] = [
     [SCHEDULE_HEADER, row.name],
     [SCHEDULE_DUE_HEADER, new Date(run.due).toISOString()],
   ];
   const value = utf8.encode(settings.input === undefined ? "" : JSON.stringify(settings.input));
   // Add the run first, because an invocation can complete in the record that creates it.
-  row.running.push(run);
-  const submitted = submit(fold, {
+  row.running.push(to === undefined ? run : { ...run, isSent: true });
+  const submission: Submission = {
     id: run.id,
     target,
     input: encodeMessage({ type: MessageType.Input, headers, value }),
@@ -222,17 +236,22 @@ function start(fold: Fold, row: ScheduleRow, run: ScheduleRun): void {
     idempotencyKey: undefined,
     startAt: 0,
     source: { kind: "schedule", id: row.name },
-  });
+  };
+  if (forwardSubmission(fold, submission)) return;
+  const submitted = submit(fold, submission);
   if (submitted.kind !== "created") {
     row.running = row.running.filter((each) => each !== run);
     if (submitted.kind === "refused")
       return giveUp(fold, row, run.entry, "refused", submitted.refusal.message);
     return giveUp(fold, row, run.entry, "exists", submitted.row.id);
   }
-  if (isSixthEdition(tables.settings)) coverRun(row, run, fold.at);
-  countTimes(fold, row, "ran");
-  const entry = tables.schedules.editEntry(row, run.entry);
-  if (entry !== undefined) Object.assign(entry, { at: fold.at, outcome: "ran", id: run.id });
+  noteStarted(fold, row, run);
+}
+
+/** Returns the ID of the workflow run that prevents a new one, if any. */
+export function earlierRunOf(tables: Tables, target: Target): string | undefined {
+  const run = target.kind === "run" ? runOf(tables, target) : undefined;
+  return run !== undefined && (run.status !== "completed" || hasBegun(tables, run)) ? run.id : undefined;
 }
 
 /** Returns the key for a run. A workflow runs once per key, so each occurrence gets its own key. */

@@ -11,6 +11,7 @@ import { deliverToAll } from "./deliveries.ts";
 import { removeEventWaiter } from "./event-waits.ts";
 import { enterStatus, setExtras, type Fold } from "./fold.ts";
 import { isAbortedRestart } from "./identity.ts";
+import { expectLateReplies } from "./late-replies.ts";
 import { releaseSlot } from "./limit-turns.ts";
 import { releaseLists } from "./lists.ts";
 import { dropEmptyObject, leaveInbox, releaseLock } from "./locks.ts";
@@ -115,6 +116,7 @@ function closeOperations(fold: Fold, row: Invocation): void {
     else if (kind === "event") removeEventWaiter(fold.tables, timer);
     else leaveWaiters(fold.tables, task);
   });
+  if (fold.tables.partitions.placement !== undefined) expectLateReplies(row);
   row.open.clear();
   if (promises.size > 0) leavePromises(fold, row, promises);
   deferTasks(fold, deferred);

@@ -22,6 +22,11 @@ const ENTRY_OVERHEAD = 16;
 
 export function appendEntry(row: Invocation, entry: JournalEntry): void {
   assert(row.status !== "completed", `append to the completed invocation ${row.id}`);
+  extendJournal(row, entry);
+}
+
+/** Like `appendEntry`, but also accepts a completed invocation. See `late-replies.ts`. */
+export function extendJournal(row: Invocation, entry: JournalEntry): void {
   row.tail.push(entry);
   row.journalLength += 1;
   row.journalBytes += entry.body.length + ENTRY_OVERHEAD;

@@ -7,7 +7,10 @@ import type { Submission } from "./submit.ts";
  * Sends a submission to the partition that owns its ID, which submits it exactly once and does not reply. Returns false if
  * the ID is local, in which case the caller must submit it. The caller checks `refuseFullOutbox` when it accepts the work.
  */
-export function forwardSubmission(fold: Fold, submission: Submission): boolean {
+export function forwardSubmission(
+  fold: Fold,
+  submission: Submission & { readonly replyTo?: string },
+): boolean {
   const to = fold.tables.partitions.remoteOwnerOf(submission.id);
   if (to === undefined) return false;
   const { input: bytes, ...fields } = submission;

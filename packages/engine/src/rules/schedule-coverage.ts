@@ -50,8 +50,15 @@ export function periodOfAllRuns(row: Readonly<ScheduleRow>, now: number): Covere
 }
 
 /** The periods of the occurrences that are waiting. */
-export function waitingPeriods({ waiting }: Readonly<ScheduleRow>): CoveredPeriod[] {
-  return waiting.flatMap(({ due, covers }) => (covers === undefined ? [] : { from: due, ...covers }));
+export function waitingPeriods(row: Readonly<ScheduleRow>): CoveredPeriod[] {
+  return unstartedRuns(row).flatMap(({ due, covers }) =>
+    covers === undefined ? [] : { from: due, ...covers },
+  );
+}
+
+/** The occurrences that are waiting for a run to complete, or for the report of another partition. */
+export function unstartedRuns({ running, waiting }: Readonly<ScheduleRow>): DueTime[] {
+  return [...running.filter(({ isSent }) => isSent), ...waiting];
 }
 
 /** Returns the shortest imprecise period that contains all of the given periods. */

@@ -8,11 +8,22 @@
 import { shortText, type ScheduleSettings } from "@holdfast/protocol";
 
 import { isSixthEdition } from "../limits.ts";
+import { COORDINATOR } from "../placement.ts";
 import type { Invocation } from "../rows.ts";
-import type { NotRun, ScheduleEntryRow, ScheduleRow, ScheduleRun, ScheduleTiming } from "../schedule-rows.ts";
+import type {
+  NotRun,
+  RunEnd,
+  RunReport,
+  ScheduleEntryRow,
+  ScheduleRow,
+  ScheduleRun,
+  ScheduleTiming,
+} from "../schedule-rows.ts";
 import { timerDue } from "../tables/tables.ts";
 import { endedByRequest } from "./ended-by-request.ts";
 import type { Fold } from "./fold.ts";
+import { sendMessage } from "./partition-outbox.ts";
+import { coverRun } from "./schedule-coverage.ts";
 import { clearTimer, setTimer } from "./timers.ts";
 
 const MESSAGE_LENGTH_MAX = 200;
@@ -184,17 +195,40 @@ export function pauseSchedule(fold: Fold, row: ScheduleRow, reason: string): voi
  * timer starts it in a separate record.
  */
 export function endScheduledRun(fold: Fold, run: Readonly<Invocation>): void {
-  const { schedules } = fold.tables;
-  // The schedule may have been deleted, and its name may belong to a new one.
-  const known = schedules.get(run.source.id)?.running.find(({ id }) => id === run.id);
-  if (known === undefined) return;
-  const row = schedules.edit(run.source.id);
-  row.running = row.running.filter(({ id }) => id !== run.id);
   const failure = run.result?.kind === "failure" ? run.result.failure : undefined;
   const result = failure === undefined ? "succeeded" : endedByRequest(run) ? "cancelled" : "failed";
-  const entry = schedules.editEntry(row, known.entry);
-  if (entry !== undefined) entry.result = result;
-  if (result === "failed" && settingsOfSchedule(row).pauseOnFailure === true && row.paused === undefined)
-    pauseSchedule(fold, row, `${run.id} failed: ${shortText(failure?.message ?? "", MESSAGE_LENGTH_MAX)}`);
+  const report: RunEnd = { result, message: shortText(failure?.message ?? "", MESSAGE_LENGTH_MAX) };
+  const { id, source } = run;
+  if (fold.tables.partitions.isCoordinator) applyRunReport(fold, source.id, id, report);
+  else sendMessage(fold, COORDINATOR, { kind: "run-report", schedule: source.id, id, report });
+}
+
+export function applyRunReport(fold: Fold, name: string, id: string, report: RunReport): void {
+  const { schedules } = fold.tables;
+  // The schedule may have been deleted, and its name may belong to a new one.
+  const known = schedules.get(name)?.running.find((run) => run.id === id);
+  if (known === undefined) return;
+  const row = schedules.edit(name);
+  if ("startedAs" in report) {
+    const { isSent: _isSent, ...run } = { ...known, id: report.startedAs };
+    row.running = row.running.map((each) => (each.id === id ? run : each));
+    return noteStarted(fold, row, run);
+  }
+  row.running = row.running.filter((run) => run.id !== id);
+  if ("why" in report) giveUp(fold, row, known.entry, report.why, report.detail);
+  else {
+    const { result, message } = report;
+    const entry = schedules.editEntry(row, known.entry);
+    if (entry !== undefined) entry.result = result;
+    if (result === "failed" && settingsOfSchedule(row).pauseOnFailure === true && row.paused === undefined)
+      pauseSchedule(fold, row, `${id} failed: ${message}`);
+  }
   armSchedule(fold, row);
+}
+
+export function noteStarted(fold: Fold, row: ScheduleRow, run: ScheduleRun): void {
+  if (isSixthEdition(fold.tables.settings)) coverRun(row, run, fold.at);
+  countTimes(fold, row, "ran");
+  const entry = fold.tables.schedules.editEntry(row, run.entry);
+  if (entry !== undefined) Object.assign(entry, { at: fold.at, outcome: "ran", id: run.id });
 }

@@ -1,10 +1,13 @@
-import { IngressHeader } from "@holdfast/protocol";
+import { placeOfCall, type Tables } from "@holdfast/engine";
+import { IngressHeader, readQueueText } from "@holdfast/protocol";
 
-import { operatorSend } from "../ingress/operator-send.ts";
+import { newRequestId } from "../http/exchange.ts";
+import { operatorSend, type OperatorSend } from "../ingress/operator-send.ts";
 import { param, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
+import { forwardTo } from "./partitions/routing.ts";
 
 /** `POST /services/{service}/handlers/{handler}/send`: the body is the input. */
-export async function sendToHandler(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function sendToHandler(exchange: AdminExchange): Promise<AdminAnswer | undefined> {
   const { engine, settings, body, req } = exchange;
   const { key, delay, idempotencyKey, ...flow } = readQuery(
     exchange,
@@ -15,7 +18,7 @@ export async function sendToHandler(exchange: AdminExchange): Promise<AdminAnswe
     "limitKey",
     "queue",
   );
-  const sent = await operatorSend(engine, settings, {
+  const send = {
     service: param(exchange, "service"),
     handler: param(exchange, "handler"),
     key,
@@ -24,6 +27,19 @@ export async function sendToHandler(exchange: AdminExchange): Promise<AdminAnswe
     ...flow,
     body,
     contentType: req.headers["content-type"],
-  });
+  };
+  if (forwardTo(ownerOf(engine.tables, send), exchange)) return undefined;
+  const sent = await operatorSend(engine, settings, send);
   return { status: 202, body: sent, headers: [IngressHeader.invocationId, sent.invocationId] };
+}
+
+/** Returns undefined if this partition serves the request. An invalid request is rejected wherever it is sent. */
+function ownerOf(tables: Tables, send: OperatorSend): number | undefined {
+  const { partitions } = tables;
+  if (partitions.placement === undefined || !partitions.isCoordinator) return undefined;
+  const isPlain = tables.service(send.service)?.handlers.get(send.handler)?.kind === "plain";
+  const read = send.queue === undefined ? undefined : readQueueText(send.queue);
+  const queueing = typeof read === "string" ? undefined : read;
+  const place = placeOfCall(tables, { ...send, key: isPlain ? "" : (send.key ?? ""), queueing });
+  return partitions.remoteOwnerAt(place ?? newRequestId());
 }

@@ -6,8 +6,9 @@
  */
 
 import { settingsOfSchedule, type ScheduleRow } from "@holdfast/engine";
-import { counted, DAY, MINUTE } from "@holdfast/protocol";
+import { counted, DAY, HoldfastError, MINUTE } from "@holdfast/protocol";
 
+import { CopiedTables } from "../engine/copied-tables.ts";
 import { meanOf } from "../history/trends.ts";
 import {
   failingIdentity,
@@ -65,6 +66,7 @@ export class StoppedSchedules {
       if (state?.missed !== undefined)
         missed.set(identity, { of: { service, handler }, ranges: [...state.missed] });
     }
+    const unavailable = new Set<number | undefined>();
     for (const name of await this.#names(survey)) {
       await engine.pause();
       const row = tables.schedules.get(name);
@@ -72,7 +74,7 @@ export class StoppedSchedules {
       const { service, handler } = settingsOfSchedule(row);
       const of = { service, handler };
       const schedule = scheduleOf(survey, usual, row, of);
-      const problem = await problemOf(schedule);
+      const problem = await problemOf(await withRemoteRuns(survey, schedule, unavailable));
       const identity = `schedule ${problem?.type} ${nameOf(of)}`;
       const isOld = row.ended !== undefined && now - (problem?.since ?? now) > NEWS_MS;
       const isReported =
@@ -132,6 +134,32 @@ function scheduleOf(
     meanOf(seriesOf(await usual.week(now), "duration", of), 1) ??
     meanOf(seriesOf(await usual.recent(now), "duration", of), 1);
   return { tables, now, row, history: tables.schedules.history(row, entries), normalMs };
+}
+
+/** Adds copies of the runs in other partitions that a problem can refer to. */
+async function withRemoteRuns(
+  { engine }: Survey,
+  schedule: Schedule,
+  unavailable: Set<number | undefined>,
+): Promise<Schedule> {
+  const { tables, row, history } = schedule;
+  if (tables.partitions.placement === undefined) return schedule;
+  const isHeldUp =
+    row.waiting.length > 0 || history.some(({ why }) => why === "overlap" || why === "backlog");
+  const failed = history.find(({ result, by }) => result === "failed" && by === undefined);
+  const copies = new CopiedTables(engine);
+  const ids = [isHeldUp ? row.running[0]?.id : undefined, failed?.id].filter((id) => id !== undefined);
+  for (const id of ids) {
+    const owner = tables.partitions.remoteOwnerOf(id);
+    try {
+      if (!unavailable.has(owner)) await copies.load([id], "rows");
+    } catch (error) {
+      // An unavailable partition is reported separately. The survey waits for it only once.
+      if (!(error instanceof HoldfastError)) throw error;
+      unavailable.add(owner);
+    }
+  }
+  return { ...schedule, tables: copies.tables };
 }
 
 /** Builds the finding for a group of schedules. The first schedule is the worst, and the cause and the actions refer to it. */

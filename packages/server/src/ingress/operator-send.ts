@@ -4,10 +4,11 @@
  * stored with the call, because one of them contains the operator's token.
  */
 
-import type { DocumentChange, InvocationSource } from "@holdfast/engine";
+import type { DocumentChange, InvocationSource, Outcome } from "@holdfast/engine";
 import { IngressHeader, type FlowControl, type SendResponse } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
+import { placeRecord } from "../engine/remote-invocations.ts";
 import { findHandler, findService, requireKey } from "./addressing.ts";
 import {
   invokeRecord,
@@ -34,11 +35,18 @@ export type OperatorSend = FlowControl & {
   readonly queue?: string | undefined;
 };
 
+/** If the row's call belongs to another partition, the document `replyTo` is empty until that partition has replied. */
+type RowSend = {
+  readonly source: InvocationSource;
+  readonly documents: readonly DocumentChange[];
+  readonly replyTo: string;
+};
+
 export async function operatorSend(
   engine: EngineAccess,
   settings: Pick<IngressSettings, "keyBytesMax" | "jsonDepthMax" | "idempotencyKeyBytesMax">,
   { service, handler: name, key, idempotencyKey, delay, body, contentType, queue, ...flow }: OperatorSend,
-  ofRow?: { readonly source: InvocationSource; readonly documents: readonly DocumentChange[] },
+  ofRow?: RowSend,
 ): Promise<SendResponse> {
   const row = findService(engine.tables, service);
   const handler = findHandler(row, name);
@@ -64,10 +72,17 @@ export async function operatorSend(
     request,
     prepared instanceof Promise ? await prepared : prepared,
   );
-  const outcome = await engine.propose(
-    { ...record, source: ofRow?.source ?? record.source },
-    ofRow?.documents,
-  );
+  const outcome = await (ofRow === undefined ? engine.propose(record) : proposeRow(engine, record, ofRow));
   if (!outcome.ok) throw refusalFor(outcome, record);
   return sendResponse(engine, record, outcome.detail);
+}
+
+function proposeRow(
+  engine: EngineAccess,
+  record: ReturnType<typeof invokeRecord>,
+  { source, documents, replyTo }: RowSend,
+): Promise<Outcome> {
+  const placed = placeRecord(engine.tables, { ...record, source }, replyTo);
+  const pending = placed.extras?.replyTo === undefined ? [] : [{ key: replyTo, text: "" }];
+  return engine.propose(placed, [...documents, ...pending]);
 }

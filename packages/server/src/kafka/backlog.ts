@@ -1,6 +1,7 @@
 /** Counts the invocations of a subscription that are waiting, so that unread records stay in Kafka instead of in the log. */
 
 import type { EngineAccess } from "../engine/engine-access.ts";
+import { readRemote } from "../engine/remote-invocations.ts";
 
 export class Backlog {
   readonly #engine: EngineAccess;
@@ -24,8 +25,11 @@ export class Backlog {
   async isFull(): Promise<boolean> {
     if (this.#room > 0) return false;
     let waiting = 0;
+    const remote = new Map<string, string>();
+    for await (const { id, status } of readRemote(this.#engine, [...this.#ids], "status"))
+      remote.set(id, status);
     for (const id of this.#ids) {
-      const status = this.#engine.tables.invocations.get(id)?.status ?? "completed";
+      const status = remote.get(id) ?? this.#engine.tables.invocations.get(id)?.status ?? "completed";
       // A suspended invocation may wait for days by design, so it must not stop the subscription.
       if (status === "completed" || status === "suspended") this.#ids.delete(id);
       else if (status !== "running") waiting += 1;

@@ -12,13 +12,15 @@ import { hashBytes, type DocumentChange, type RecordBody } from "@holdfast/engin
 import { HoldfastError, shortText, type RecordFailure } from "@holdfast/protocol";
 
 import { iso } from "../base/shown-time.ts";
-import { documentText } from "../engine/documents.ts";
+import { documentsUnder, documentText } from "../engine/documents.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { outcomeError } from "../engine/engine.ts";
+import { placeRecord, readRemote } from "../engine/remote-invocations.ts";
 import { Backlog } from "./backlog.ts";
 import type { Consumption } from "./properties.ts";
 import { prepareRecord, TEMPORARY_CODES, type RecordLimits } from "./record-call.ts";
 import {
+  conflictsPrefix,
   FAILURES_KEPT,
   NEWEST,
   progressOf,
@@ -52,6 +54,8 @@ const [WAIT_MS_MIN, WAIT_MS_MAX] = [5, 1_000];
 const MESSAGE_LENGTH_MAX = 500;
 /** Ordered keys are hashed into this many groups, which bounds the number of documents. */
 const LANES = 256;
+/** The number of conflicts that one call of `noteConflicts` records. It exceeds the number of records between two calls. */
+const CONFLICTS_MAX = 1_000;
 const KEEP: RecordBody = { kind: "keep-documents" };
 
 export class Delivery {
@@ -63,6 +67,8 @@ export class Delivery {
   readonly #progress: Progress;
   readonly #backlog: Backlog;
   readonly #consumption: Consumption;
+  /** The latest invocations of lanes that are known to have completed in other partitions. */
+  readonly #completed = new Set<string>();
 
   constructor(parts: DeliveryParts, consumption: Consumption) {
     this.#parts = parts;
@@ -102,14 +108,20 @@ export class Delivery {
     }
     const lane = isOrdered && key !== null ? (hashBytes(key) >>> 0) % LANES : undefined;
     const earlier = lane === undefined ? undefined : this.#progress.lanes.get(engine.tables, lane)?.id;
+    const isRemote = earlier !== undefined && engine.tables.partitions.remoteOwnerOf(earlier) !== undefined;
     if (
-      earlier !== undefined &&
-      (engine.tables.invocations.get(earlier)?.status ?? "completed") !== "completed"
+      isRemote
+        ? !(await this.#hasCompleted(earlier))
+        : earlier !== undefined &&
+          (engine.tables.invocations.get(earlier)?.status ?? "completed") !== "completed"
     )
       return { status: "throttled", message: `The next record must wait until ${earlier} has completed` };
     const after = { topicId, partition, offset: offset + 1n };
     try {
-      const invoke = (await prepareRecord(engine, limits, subscription, record))();
+      const create = await prepareRecord(engine, limits, subscription, record);
+      const replyTo = `${conflictsPrefix(subscription.id)}${partition}/${offset}`;
+      // An ordered call stays in this partition if it can, because waiting for a remote one is slower.
+      const invoke = placeRecord(engine.tables, create(), replyTo, lane === undefined);
       const order = lane === undefined ? [] : [this.#progress.lanes.change(lane, { id: invoke.id })];
       const rejection = await this.#propose(invoke, [this.#position(after), ...order], signal);
       // The object's queue is full, or the handler has changed since the record was prepared.
@@ -121,6 +133,34 @@ export class Delivery {
       await this.skip(offset, after, error.message, signal);
     }
     return undefined;
+  }
+
+  /** Reads the latest invocations of all lanes together, so that most records need no request to another partition. */
+  async #hasCompleted(id: string): Promise<boolean> {
+    if (this.#completed.delete(id)) return true;
+    const { engine } = this.#parts;
+    const ids = Array.from(
+      { length: LANES },
+      (_, lane) => this.#progress.lanes.tryGet(engine.tables, lane)?.id ?? "",
+    );
+    this.#completed.clear();
+    for await (const copy of readRemote(engine, ids, "status"))
+      if (copy.status === "completed") this.#completed.add(copy.id);
+    return this.#completed.delete(id);
+  }
+
+  /** Records the conflicts that other partitions have reported as failures. Calls may overlap. */
+  async noteConflicts(signal: AbortSignal): Promise<void> {
+    const { engine, subscription } = this.#parts;
+    if (engine.tables.partitions.placement === undefined) return;
+    const prefix = conflictsPrefix(subscription.id);
+    for (const { key, text: id } of documentsUnder(engine.tables, prefix, CONFLICTS_MAX)) {
+      await engine.pause("urgent");
+      if (documentText(engine.tables, key) === undefined) continue;
+      const [partition = "", offset = ""] = key.slice(prefix.length).split("/");
+      const reason = `The workflow "${subscription.service}" was already started with this key, as ${id}`;
+      await this.noteFailure(Number(partition), BigInt(offset), reason, signal, [{ key, text: undefined }]);
+    }
   }
 
   /** Stores positions and `changes` in one record. */

@@ -212,12 +212,15 @@ export class Reader {
         for (const record of records) {
           await this.delivery.deliver(layout.id, record, signal);
           offsets[partition] = record.offset + 1n;
-          if (++count % SLICE_RECORDS === 0) await this.delivery.flush();
+          if (++count % SLICE_RECORDS !== 0) continue;
+          await this.delivery.noteConflicts(signal);
+          await this.delivery.flush();
         }
         if (next <= (offsets[partition] ?? 0n)) continue;
         await this.delivery.moveTo([{ topicId: layout.id, partition, offset: next }], signal);
         offsets[partition] = next;
       }
+      await this.delivery.noteConflicts(signal);
       // Reinserting moves the broker to the end, so that a busy broker cannot starve the others.
       responses.delete(node);
       responses.set(node, fetchFrom(node));
@@ -232,6 +235,7 @@ export class Reader {
       if (!isDeepStrictEqual(await client.layout(), layout)) return;
       this.ends = await client.offsets("latest");
       this.#requireSink();
+      await this.delivery.noteConflicts(signal);
       const offsets = [...applied];
       try {
         if (count % RECOMMIT_REVIEWS === 0 || !isDeepStrictEqual(offsets, committed)) {

@@ -23,6 +23,7 @@ export const TEMPORARY_CODES: ReadonlySet<string> = new Set([
   "disk-full",
   "not-ready",
   "shutting-down",
+  "partition-unavailable",
 ]);
 
 const EMPTY = new Uint8Array(0);

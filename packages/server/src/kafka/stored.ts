@@ -142,6 +142,9 @@ export type Progress = {
 
 const progressPrefix = (id: string): string => `kafka/progress/${id}/`;
 
+/** The prefix of the documents in which other partitions report a record whose workflow had already started. */
+export const conflictsPrefix = (id: string): string => `${progressPrefix(id)}conflict/`;
+
 export function progressOf(id: string): Progress {
   const prefix = progressPrefix(id);
   return {

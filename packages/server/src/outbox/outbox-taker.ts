@@ -34,7 +34,8 @@ import {
   type OutboxTable,
   type RowName,
 } from "./outbox-table.ts";
-import { errorOf, keyOwner, missingHandler, type Rejection } from "./rejection.ts";
+import { errorOf, missingHandler, type Rejection } from "./rejection.ts";
+import { keyOwnersOf, settleReplies } from "./remote-rows.ts";
 import { startInOrder, startRow, type RowLimits } from "./row-start.ts";
 
 /** Key prefixes of receipts. `STARTED` means that the row must be deleted, and `RELEASED` that its claim must be released. */
@@ -94,6 +95,7 @@ export class OutboxTaker {
     const { tables } = this.#engine;
     await this.#table.ensure();
     await this.claims.ensureEngineId();
+    if (tables.partitions.placement !== undefined) await settleReplies(this.#engine);
     await this.#durable();
     for (const prefix of [STARTED, RELEASED]) {
       const receipts = documentsUnder(tables, prefix, RECEIPTS_MAX);
@@ -134,7 +136,7 @@ export class OutboxTaker {
     const listed = [...indexed.filter(({ id }) => BigInt(id) <= floor), ...above].slice(0, ROWS_PER_ROUND);
     const rows = this.#withinBytes(listed);
     const isAll = rows.length === listed.length && listed.length < ROWS_PER_ROUND;
-    const { own, foreign } = this.#split(rows);
+    const { own, foreign } = await this.#split(rows);
     this.#foreignSince = new Map(foreign.map(({ row: { id } }) => [id, this.#foreignSince.get(id) ?? now]));
     // If the page is full, write the errors immediately. Otherwise rows that are meant for other engines would fill every
     // page and hide later rows.
@@ -164,7 +166,7 @@ export class OutboxTaker {
     const page = { after: rest.after, until };
     const listed = await this.#table.listRetryable(this.claims.claimant, this.#handlers(), page, this.#floor);
     const rows = this.#withinBytes(listed);
-    const { own, foreign } = this.#split(rows);
+    const { own, foreign } = await this.#split(rows);
     await this.#start(own);
     await this.#leave(foreign);
     const isAll = rows.length === listed.length && listed.length < ROWS_PER_ROUND;
@@ -211,13 +213,16 @@ export class OutboxTaker {
    * invocations stays with this engine even if the handler is missing, because no other engine could recognize the
    * duplicate.
    */
-  #split(rows: readonly ListedRow[]): { own: ListedRow[]; foreign: Rejected[] } {
+  async #split(rows: readonly ListedRow[]): Promise<{ own: ListedRow[]; foreign: Rejected[] }> {
+    const { tables } = this.#engine;
+    const unknown = tables.partitions.placement && rows.filter((row) => missingHandler(tables, row));
+    const ownerOf = await keyOwnersOf(this.#engine, unknown ?? []);
     const own: ListedRow[] = [];
     const foreign: Rejected[] = [];
     for (const row of rows) {
       if (row.claim !== undefined && !this.claims.isOwn(row.claim)) continue;
-      const rejection = missingHandler(this.#engine.tables, row);
-      if (rejection === undefined || keyOwner(this.#engine, row) !== undefined) own.push(row);
+      const rejection = missingHandler(tables, row);
+      if (rejection === undefined || ownerOf(row) !== undefined) own.push(row);
       else foreign.push({ row, rejection });
     }
     return { own, foreign };
@@ -241,12 +246,14 @@ export class OutboxTaker {
     );
     // Wait for all of them, so that no receipt is still in flight when `recover` looks for receipts.
     const outcomes = await Promise.allSettled(starts);
-    this.started += outcomes.filter((one) => one.status === "fulfilled" && one.value === undefined).length;
+    const remote = this.#engine.tables.partitions.placement && (await settleReplies(this.#engine));
+    const accepted = outcomes.filter((one) => one.status === "fulfilled" && one.value === undefined).length;
+    this.started += accepted - (remote?.size ?? 0);
     const rejections = await Promise.all(starts);
     const started: OutboxRow[] = [];
     const rejected: Rejected[] = [];
     for (const [at, row] of rows.entries()) {
-      const rejection = rejections[at];
+      const rejection = rejections[at] ?? remote?.get(receiptOf(STARTED, row));
       if (rejection === undefined) started.push(row);
       else rejected.push({ row, rejection });
     }
@@ -270,8 +277,12 @@ export class OutboxTaker {
   async #reject(rejected: readonly Rejected[]): Promise<void> {
     if (rejected.length === 0) return;
     this.#retryableCheckedAt ??= this.#waitingCheckedAt;
+    const ownerOf = await keyOwnersOf(
+      this.#engine,
+      rejected.map(({ row }) => row),
+    );
     const byError = Map.groupBy(rejected, ({ row, rejection }) =>
-      storedError(errorOf(this.#engine, row, rejection)),
+      storedError(errorOf(ownerOf(row), rejection)),
     );
     // A final error names an invocation, so that invocation must be durable first.
     await this.#durable();

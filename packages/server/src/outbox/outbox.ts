@@ -10,6 +10,7 @@ import { outboxConnection, type OutboxConnection } from "./outbox-connection.ts"
 import { outboxProblems } from "./outbox-problems.ts";
 import { OutboxTable } from "./outbox-table.ts";
 import { OutboxTaker } from "./outbox-taker.ts";
+import { CHECKED_AGO } from "./remote-rows.ts";
 import { RowCounter } from "./row-counter.ts";
 import type { RowLimits } from "./row-start.ts";
 
@@ -63,6 +64,7 @@ export class Outbox {
     this.#taker = new OutboxTaker(engine, table, settings.limits);
     this.#counter = new RowCounter(table);
     this.#openedAt = engine.now();
+    engine.partitions?.serve(CHECKED_AGO, () => engine.now() - this.#taker.checkedUntil);
     this.#running = this.#run();
   }
 

@@ -20,6 +20,8 @@ export type RowTarget = {
   readonly idempotencyKey: string | undefined;
 };
 
+export type KeyOwner = Pick<Invocation, "id" | "target">;
+
 export type Rejection = { readonly code?: ErrorCode; readonly message: string };
 
 /**
@@ -60,7 +62,7 @@ export function missingHandler(tables: Tables, row: RowTarget): Rejection | unde
 }
 
 /** Returns the invocation that holds the row's workflow key or idempotency key, even if its handler is no longer registered. */
-export function keyOwner(engine: EngineAccess, row: RowTarget): Readonly<Invocation> | undefined {
+export function keyOwner(engine: EngineAccess, row: RowTarget): KeyOwner | undefined {
   if (eventNameOf(row) !== undefined) return undefined;
   const { tables } = engine;
   const { service, handler } = handlerOf(row);
@@ -83,13 +85,13 @@ export function keyOwner(engine: EngineAccess, row: RowTarget): Readonly<Invocat
   // A plain service takes no key, so a row that has one by mistake is still a duplicate of the keyless invocation.
   const owner = run?.target.handler === handler ? run : (byIdempotencyKey(key) ?? byIdempotencyKey(""));
   // An invocation that completed before its handler started has released its key.
-  return owner?.status === "completed" && !hasBegun(tables, owner) ? undefined : owner;
+  if (owner === undefined || (owner.status === "completed" && !hasBegun(tables, owner))) return undefined;
+  return { id: owner.id, target: owner.target };
 }
 
 /** Returns the value for the `error` column. The instructions come first, because the value is truncated to 500 characters. */
-export function errorOf(engine: EngineAccess, row: RowTarget, { code, message }: Rejection): string {
+export function errorOf(owner: KeyOwner | undefined, { code, message }: Rejection): string {
   const cause = code === undefined ? message : `${code}: ${message}`;
-  const owner = keyOwner(engine, row);
   const advice = "This row is not retried. Delete it, or change its key and set error to NULL.";
   if (code === "idempotency-conflict") return `${code}: ${advice} ${message}`;
   if (owner === undefined) return cause;

@@ -16,6 +16,7 @@ import type { IngressSettings } from "../ingress/ingress-settings.ts";
 import { operatorSend } from "../ingress/operator-send.ts";
 import type { OutboxRow } from "./outbox-table.ts";
 import { eventNameOf, handlerOf, missingHandler, type Rejection } from "./rejection.ts";
+import { replyKeyOf } from "./remote-rows.ts";
 import { sendRowEvent } from "./row-event.ts";
 
 export type RowLimits = Pick<
@@ -28,7 +29,7 @@ export type RowLimits = Pick<
 
 /**
  * Resolves when the invocation and `receipt` are durable, or resolves with the reason if the row cannot be started. The
- * record is proposed synchronously, so rows start in call order. Rejects if the engine is not accepting any work.
+ * partition of a remote call can still reject the row (see `settleReplies`). The record is proposed synchronously, so rows start in call order. Rejects if the engine is not accepting any work.
  */
 export async function startRow(
   engine: EngineAccess,
@@ -70,7 +71,11 @@ export async function startRow(
   const name = eventNameOf(row);
   try {
     await (name === undefined
-      ? operatorSend(engine, limits, send, { source: { kind: "outbox", id: row.id }, documents: [receipt] })
+      ? operatorSend(engine, limits, send, {
+          source: { kind: "outbox", id: row.id },
+          documents: [receipt],
+          replyTo: replyKeyOf(receipt.key),
+        })
       : sendRowEvent(engine, row, { name, value: body, depthMax: limits.jsonDepthMax }, receipt));
     return undefined;
   } catch (error) {

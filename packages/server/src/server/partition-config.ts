@@ -1,6 +1,6 @@
 /** Derives the settings of one partition's process from those of the server. */
 
-import { COORDINATOR, type Placement } from "@holdfast/engine";
+import type { Placement } from "@holdfast/engine";
 
 import { identityKeyPath } from "../invoker/identity-key.ts";
 import type { Config, LoadedConfig } from "./config.ts";
@@ -17,7 +17,7 @@ const DIVIDED = [
 /** `own` has the values that the supervisor determines, such as the partition's directory. */
 export function partitionConfig(
   config: LoadedConfig,
-  { count, partition }: Placement,
+  { count }: Placement,
   own: Partial<Config>,
 ): LoadedConfig {
   const { values } = config;
@@ -29,7 +29,6 @@ export function partitionConfig(
       ...values,
       ...Object.fromEntries(DIVIDED.map((key) => [key, Math.ceil(values[key] / count)])),
       "identity.keyFile": values["identity.keyFile"] || identityKeyPath(values.data),
-      ...(partition === COORDINATOR ? {} : { "outbox.url": "" }),
       ...own,
     },
   };

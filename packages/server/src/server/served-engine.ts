@@ -31,6 +31,7 @@ import { Kafka } from "../kafka/kafka.ts";
 import type { ServerLog } from "../logging/server-log.ts";
 import type { ProcessMeter } from "../metrics/process-meter.ts";
 import { Outbox } from "../outbox/outbox.ts";
+import { followOutbox } from "../outbox/remote-rows.ts";
 import { QueryHost } from "../query/query-host.ts";
 import { warnOfStoredSchedules } from "../schedules/stored-warnings.ts";
 import { backendsOf } from "./authentication-settings.ts";
@@ -81,7 +82,7 @@ export async function serveEngine(
   });
   opened.defer(() => versions.close());
   opened.use(warnOfStoredSchedules(engine, log.warn));
-  const outbox = await outboxOf(engine, config.values);
+  const outbox = await outboxOf(engine, parts, opened);
   opened.defer(() => outbox?.close());
   const kafka = new Kafka(engine, {
     clusters: parseClusters(config.values["kafka.clusters"]),
@@ -223,9 +224,15 @@ function metersOf({
   );
 }
 
-async function outboxOf(engine: Engine, values: Config): Promise<Outbox | undefined> {
+async function outboxOf(
+  engine: Engine,
+  { config: { values }, log }: ServedParts,
+  opened: AsyncDisposableStack,
+): Promise<Outbox | undefined> {
   const { "outbox.url": url, "outbox.table": table, "outbox.interval": intervalMs } = values;
   if (url === "") return undefined;
+  if (engine.partitions !== undefined && !engine.tables.partitions.isCoordinator)
+    return void opened.use(followOutbox(engine, engine.partitions, log.defect));
   const acceptsLargeIntegers = values["outbox.largeIntegers"] === "accept";
   const limits = { ...ingressSettings(values), acceptsLargeIntegers };
   return await Outbox.open(engine, systemClock, { url, table, intervalMs, limits });

@@ -146,7 +146,7 @@ const all: readonly Mutant[] = [
   {
     name: "schedule-backfill-trusts-history",
     breaks: "A backfill repeats runs that are no longer in the history.",
-    file: DUE,
+    file: RULES,
     find: "coverRun(row, run, fold.at);",
     replace: "row.covered = [];",
   },

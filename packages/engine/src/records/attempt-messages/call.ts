@@ -12,6 +12,7 @@ import { hashBytes } from "../../hash.ts";
 import { hashJson } from "../../json-hash.ts";
 import { isFifthEdition, KEY_LENGTH_MAX } from "../../limits.ts";
 import type { InvokeMessage } from "../../partition-rows.ts";
+import { idNextTo } from "../../placement.ts";
 import type { InheritedCall, Invocation } from "../../rows.ts";
 import { conflictOf, originalsOf } from "../../rules/call-conflicts.ts";
 import { refuseSplitGroup } from "../../rules/call-placement.ts";
@@ -66,7 +67,7 @@ function submitCallee(
   startAt: number,
 ): Called | Refusal {
   const { fold, row } = context;
-  const id = takeId(context);
+  let id = takeId(context);
   const target = resolveTarget(fold, callee.service, callee.handler, callee.key, callee);
   if (isRefusal(target)) return target;
   if (callee.idempotencyKey === "")
@@ -80,6 +81,9 @@ function submitCallee(
     useUp(row, earlier?.call);
     return { kind: "inherited", row: joined };
   }
+  // Only the partition of the original callee knows whether that callee still exists.
+  if (earlier?.callee !== undefined && fold.tables.partitions.remoteOwnerOf(earlier.callee) !== undefined)
+    id = idNextTo(id, earlier.callee);
   const input = encodeMessage({ type: MessageType.Input, headers: callee.headers, value: callee.parameter });
   const digest = cachedDigest(callee.parameter);
   if (digest !== undefined) cacheDigest(input, digest);

@@ -10,6 +10,7 @@ import type { InvokeMessage, LookupMessage, ReplyMessage, Requester } from "../.
 import type { Invocation } from "../../rows.ts";
 import type { Fold } from "../../rules/fold.ts";
 import { notify } from "../../rules/journal.ts";
+import { noteLateReply } from "../../rules/late-replies.ts";
 import { sendMessage } from "../../rules/partition-outbox.ts";
 import { forwardStopsOf, forwardTask } from "../../rules/remote-tasks.ts";
 import type { CommandContext } from "./context.ts";
@@ -17,6 +18,7 @@ import { openOperation } from "./steps.ts";
 
 const RESULT_TYPES: Readonly<Record<Exclude<Requester["kind"], "send">, CompletionType>> = {
   call: MessageType.CallCompletion,
+  join: MessageType.CallCompletion,
   attach: MessageType.AttachInvocationCompletion,
   output: MessageType.GetInvocationOutputCompletion,
   reschedule: MessageType.RescheduleCompletion,
@@ -39,10 +41,20 @@ export function sendRequest(
   sendMessage(fold, to, { ...message, requester: { ...command, id: row.id, request } });
 }
 
+/** Makes a restart wait for the callee of a kept call. Returns false if the callee belongs to this partition. */
+export function joinRemoteCallee(fold: Fold, row: Invocation, completionId: number, id: string): boolean {
+  const to = fold.tables.partitions.remoteOwnerOf(id);
+  if (to === undefined) return false;
+  const command = { kind: "join", completionId, resultId: completionId } as const;
+  sendRequest({ fold, row }, to, command, { kind: "lookup", id });
+  return true;
+}
+
 export function applyReply(fold: Fold, { requester, id, alias, result }: ReplyMessage): void {
   // A pending stop names the alias, so a removal of the waiter that names the ID would not know that it must wait.
   if (alias !== undefined) forwardStopsOf(fold, alias);
   const { kind, completionId, resultId = completionId } = requester;
+  if (kind !== "join") noteLateReply(fold, requester, id);
   if (isWaiting(fold, requester, completionId) && (kind === "call" || kind === "send")) {
     const row = takeOperation(fold, requester.id, completionId);
     const type = MessageType.CallInvocationIdCompletion;
@@ -72,7 +84,7 @@ function confirm(row: Invocation, completionId: number, kind: Requester["kind"],
   const operation = must(row.open.get(completionId), "operation of a reply");
   row.open.set(completionId, {
     ...operation,
-    kind: kind === "call" ? kind : "attach",
+    kind: kind === "attach" ? kind : "call",
     detail: id,
     timer: "",
   });

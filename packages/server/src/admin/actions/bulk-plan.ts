@@ -19,7 +19,8 @@ import type { InvocationAction } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { Sends, whyCalledOff } from "../restart/left-out.ts";
-import { withPauses } from "../restart/pausing.ts";
+import { RemotePlanning } from "../restart/remote-callees.ts";
+import type { Planner } from "../restart/restart-records.ts";
 
 export type BulkPlan = {
   readonly alone: string[];
@@ -47,7 +48,8 @@ export type PlanOptions = {
 export async function planBulk(ids: ReadonlySet<string>, options: PlanOptions): Promise<BulkPlan> {
   const { engine, action, isRefused, pause } = options;
   const { tables } = engine;
-  const sends = options.keepsSends ? new Sends(tables) : undefined;
+  const planning = new RemotePlanning(engine);
+  const sends = options.keepsSends ? new Sends(planning.planner.tables) : undefined;
   const plan: BulkPlan = { alone: [], through: [], leftOut: [] };
   const joined: string[] = [];
   const reached = await reachedThrough(ids, options);
@@ -55,7 +57,9 @@ export async function planBulk(ids: ReadonlySet<string>, options: PlanOptions): 
     await pause();
     const top = reached.get(id);
     const reason =
-      action === "restart" ? await withPauses(engine, () => whyLeftOut(options, ids, id, sends)) : undefined;
+      action === "restart"
+        ? await planning.run((planner) => whyLeftOut(planner, options, ids, id, sends))
+        : undefined;
     if (reason !== undefined) plan.leftOut.push({ id, reason });
     else if (await isRefused(id)) continue;
     else if (top !== undefined) plan.through.push({ id, top });
@@ -72,20 +76,21 @@ export async function planBulk(ids: ReadonlySet<string>, options: PlanOptions): 
 // -- restarting ------------------------------------------------------------------------------------------------------
 
 function* whyLeftOut(
-  { engine: { tables }, repeat, includeCancelled }: PlanOptions,
+  planner: Planner,
+  { repeat, includeCancelled }: PlanOptions,
   ids: ReadonlySet<string>,
   id: string,
   sends: Sends | undefined,
 ): Work<string | undefined> {
-  const calledOff = includeCancelled ? undefined : yield* whyCalledOff(tables, id);
+  const calledOff = includeCancelled ? undefined : yield* whyCalledOff(planner.tables, id);
   if (calledOff !== undefined)
     return `${calledOff}: to restart it anyway, pass its id or --include-cancelled`;
-  return repeat ? undefined : yield* whyRepeated(tables, ids, id, sends);
+  return repeat ? undefined : yield* whyRepeated(planner, ids, id, sends);
 }
 
 /** Returns the reason if restarting an invocation together with the others would repeat work, otherwise undefined. */
 function* whyRepeated(
-  tables: Tables,
+  { tables, isRemote }: Planner,
   ids: ReadonlySet<string>,
   id: string,
   sends: Sends | undefined,
@@ -93,10 +98,17 @@ function* whyRepeated(
   const restart = restartOf(tables, id);
   if (restart !== undefined) return `it was already restarted as ${restart}`;
   if (tables.invocations.get(id)?.target.kind === "run") return undefined;
-  const isDoneAgain = (each: string): boolean => ids.has(each) || restartOf(tables, each) !== undefined;
+  // `ids` has only this partition's invocations. A remote caller with the same kind of outcome may be selected too.
+  const outcomeOf = (each: string): unknown => tables.invocations.get(each)?.result?.kind;
+  const mayBeSelected = (each: string): boolean =>
+    isRemote?.(each) === true && outcomeOf(each) === outcomeOf(id);
+  const isDoneAgain = (each: string): boolean =>
+    ids.has(each) || restartOf(tables, each) !== undefined || mayBeSelected(each);
   const caller = yield* findCaller(tables, id, sends, isDoneAgain);
   if (caller === undefined) return undefined;
   const callersRestart = restartOf(tables, caller);
+  if (callersRestart === undefined && !ids.has(caller))
+    return `a restart of its upstream caller ${caller} in another partition repeats this call: to restart it alone, pass its id`;
   const does =
     callersRestart === undefined
       ? "is also being restarted and will repeat this call"

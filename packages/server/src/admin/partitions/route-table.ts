@@ -71,8 +71,8 @@ const ROUTINGS: Readonly<Record<string, Routing>> = {
   "GET /services/{service}/promises/{key}/{name}": "key",
   "POST /services/{service}/promises/{key}/{name}/{verb}": "key",
 
-  // Operator sends
-  "POST /services/{service}/handlers/{handler}/send": "unavailable",
+  // Operator sends. The route forwards the request itself.
+  "POST /services/{service}/handlers/{handler}/send": "coordinator",
 
   // Tags and service definitions
   "GET /tags": "coordinator",

@@ -62,7 +62,8 @@ export class Sends {
           .filter(({ command }) => command.type === MessageType.OneWayCall)
           .map(({ callee = "" }) => callee),
       );
-      this.#bySender.set(sender, sent);
+      // The sender may be an invocation of another partition that has not been copied yet, or that lacks replies.
+      if (row !== undefined && row.extras?.unconfirmed === undefined) this.#bySender.set(sender, sent);
     }
     return sent.has(id);
   }

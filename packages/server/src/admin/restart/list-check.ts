@@ -5,6 +5,7 @@
 import { listsOf, type ObjectRow, type Tables } from "@holdfast/engine";
 import { decodeListRange, MessageType } from "@holdfast/protocol";
 
+import type { CopiedObject } from "../../engine/remote-invocations.ts";
 import { UnsafeRestart, type Step } from "./history.ts";
 
 /** The ID and the length of a list identify its items, because a list only grows. */
@@ -77,7 +78,8 @@ export class ListCheck {
 
 function versionsIn(tables: Tables, object: Readonly<ObjectRow> | undefined): (name: string) => Version {
   const versions = new Map<string, Version>();
-  for (const [name, { id, next }] of listsOf(tables, object)) versions.set(name, `${id}/${next}`);
+  const lists = (object as Partial<CopiedObject> | undefined)?.listRows ?? listsOf(tables, object);
+  for (const [name, { id, next }] of lists) versions.set(name, `${id}/${next}`);
   return (name) => versions.get(name) ?? "0/0";
 }
 

@@ -8,10 +8,10 @@ import { refusalOf } from "../../ingress/outcome.ts";
 import type { ActionRequest } from "../actions/action-request.ts";
 import { withoutAudit } from "../audit/audited-engine.ts";
 import { newestOf } from "./history.ts";
-import { withPauses } from "./pausing.ts";
 import { planOf } from "./plan-view.ts";
 import { withPreconditions } from "./preconditions.ts";
 import { prepareRestart } from "./prepare-restart.ts";
+import { RESTART_CALLEE, restartCallees, withRemoteCallees, type CalleeRestart } from "./remote-callees.ts";
 import type { RestartTree } from "./restart-tree.ts";
 import { completeRestart } from "./sliced-restart.ts";
 
@@ -26,6 +26,8 @@ export type RestartOptions = {
   readonly documents?: readonly DocumentChange[] | undefined;
   /** Called when all records of a small restart have been proposed. */
   readonly onProposed?: () => void;
+  /** Set if another partition requests the restart, for one of its callers. */
+  readonly callers?: readonly string[];
 };
 
 /**
@@ -38,8 +40,7 @@ export async function performRestart(
   request: ActionRequest,
   options: RestartOptions,
 ): Promise<InvocationActionResponse> {
-  for (let waitedMs = 0; waitedMs < STOP_WAIT_MS && hasPendingStop(engine.tables, id); waitedMs += POLL_MS)
-    await engine.delay(POLL_MS);
+  if (hasPendingStop(engine.tables, id)) await whenStopsHaveSpread(engine, id);
   const started = await startRestart(engine, id, request, options);
   if ("outcome" in started) return started;
   const { newInvocationId, reason, mayHaveSlices } = started;
@@ -61,10 +62,19 @@ async function startRestart(
   request: ActionRequest,
   options: RestartOptions,
 ): Promise<Started | InvocationActionResponse> {
+  let hasRestartedCallees = false;
   for (let plans = 0; plans < PLANS_MAX; plans++) {
-    const preparing = withPauses(engine, () => prepareRestart(engine, id, request));
+    const preparing = withRemoteCallees(engine, (planner) => prepareRestart(planner, id, request));
     const tree = preparing instanceof Promise ? await preparing : preparing;
     if ("outcome" in tree) return tree;
+    const { remote = [] } = tree;
+    if (remote.length > 0 && !hasRestartedCallees) {
+      // The outermost caller checks the whole tree, so that a rejection changes nothing.
+      if (options.callers === undefined) await restartCallees(engine, remote, forCallees(id, request, true));
+      await restartCallees(engine, remote, forCallees(id, request, false, options.callers));
+      hasRestartedCallees = true;
+      continue;
+    }
     const restarts = withPreconditions(engine.tables, tree, request.fromCommand === "all-failed");
     if (restarts === undefined) continue;
     const started = { newInvocationId: tree.root.record.newId, reason: tree.root.reason };
@@ -87,6 +97,34 @@ async function startRestart(
     },
     { hint: "Nothing was changed. Retry when the object is idle." },
   );
+}
+
+function forCallees(
+  id: string,
+  { fromCommand }: ActionRequest,
+  isCheck: boolean,
+  callers: readonly string[] = [],
+): Omit<CalleeRestart, "id"> {
+  return {
+    fromCommand: fromCommand === "all-failed" ? fromCommand : "failed",
+    callers: [...callers, id],
+    isCheck,
+  };
+}
+
+export function serveCalleeRestarts(engine: EngineAccess): void {
+  engine.partitions?.serve(RESTART_CALLEE, async ({ id, fromCommand, callers, isCheck }) => {
+    const request = { action: "restart", fromCommand } as const;
+    await whenStopsHaveSpread(engine, id);
+    await (isCheck
+      ? previewRestart(engine, id, request, callers)
+      : performRestart(engine, id, request, { callers }));
+  });
+}
+
+async function whenStopsHaveSpread(engine: EngineAccess, id: string): Promise<void> {
+  for (let waitedMs = 0; waitedMs < STOP_WAIT_MS && hasPendingStop(engine.tables, id); waitedMs += POLL_MS)
+    await engine.delay(POLL_MS);
 }
 
 /** Runs the slices that follow a durable first slice. Returns the number of callees that could not be restarted. */
@@ -127,10 +165,14 @@ export async function previewRestart(
   engine: EngineAccess,
   id: string,
   request: ActionRequest,
+  callers?: readonly string[],
 ): Promise<InvocationActionResponse> {
-  return await withPauses(engine, function* (): Work<InvocationActionResponse> {
-    const tree = yield* prepareRestart(engine, id, request);
+  let remote: readonly string[] = [];
+  const expected = await withRemoteCallees(engine, function* (planner): Work<InvocationActionResponse> {
+    remote = [];
+    const tree = yield* prepareRestart(planner, id, request);
     if ("outcome" in tree) return tree;
+    remote = tree.remote ?? [];
     const response = { id, action: "restart", outcome: "done", ...reasonOf(tree.root.reason) } as const;
     if (request.dryRun !== true) return response;
     const { root, changes } = tree;
@@ -142,6 +184,8 @@ export async function previewRestart(
       plan: changes === undefined ? plan : { ...plan, changes },
     };
   });
+  await restartCallees(engine, remote, forCallees(id, request, true, callers));
+  return expected;
 }
 
 function reasonOf(reason: string | undefined, skipped = 0): Pick<InvocationActionResponse, "reason"> {

@@ -4,12 +4,11 @@ import type { Invocation, Work } from "@holdfast/engine";
 import { HoldfastError, type InputChange, type InvocationActionResponse } from "@holdfast/protocol";
 
 import { listed } from "../../base/shown-length.ts";
-import type { EngineAccess } from "../../engine/engine-access.ts";
 import type { ActionRequest } from "../actions/action-request.ts";
 import { deploymentFor } from "../deployments/deployment-lookup.ts";
 import { failureOf, newestOf, originalOf, readHistory, UnsafeRestart } from "./history.ts";
 import { InputEdit } from "./input-edit.ts";
-import { requireRestartable, restartFrom, type How } from "./restart-records.ts";
+import { requireRestartable, restartFrom, type How, type Planner } from "./restart-records.ts";
 import { TreePlanner, withoutCallees, type RestartTree } from "./restart-tree.ts";
 
 const utf8 = new TextEncoder();
@@ -21,7 +20,7 @@ type Prepared = RestartTree & { readonly changes: readonly InputChange[] | undef
 
 /** Returns the plan, or the response if there is nothing to do. Throws if the restart is rejected. */
 export function* prepareRestart(
-  engine: EngineAccess,
+  engine: Planner,
   id: string,
   request: ActionRequest,
 ): Work<Prepared | InvocationActionResponse> {
@@ -39,7 +38,7 @@ export function* prepareRestart(
 }
 
 function* restartOf(
-  engine: EngineAccess,
+  engine: Planner,
   row: Readonly<Invocation>,
   { fromCommand = 0, result }: ActionRequest,
   how: How,
@@ -69,7 +68,7 @@ function* restartOf(
   }
 }
 
-function* commandNamed({ tables }: EngineAccess, row: Readonly<Invocation>, name: string): Work<number> {
+function* commandNamed({ tables }: Planner, row: Readonly<Invocation>, name: string): Work<number> {
   const [only, other] = (yield* readHistory(tables, row)).steps.filter(
     ({ command }) => command.name === name,
   );
@@ -86,7 +85,7 @@ function* commandNamed({ tables }: EngineAccess, row: Readonly<Invocation>, name
  * and the earlier restart has a different input, because the edit would be silently lost.
  */
 function restartedBefore(
-  engine: EngineAccess,
+  engine: Planner,
   row: Readonly<Invocation>,
   request: ActionRequest,
 ): InvocationActionResponse | undefined {
@@ -113,7 +112,7 @@ function restartedBefore(
  * repeated request does not run the remaining work twice.
  */
 function toContinue(
-  { tables }: EngineAccess,
+  { tables }: Planner,
   row: Readonly<Invocation>,
   request: ActionRequest,
 ): Readonly<Invocation> {

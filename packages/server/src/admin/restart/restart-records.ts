@@ -1,6 +1,7 @@
 /** Plans the restart of one invocation. `restart-tree.ts` adds its callees. */
 import {
   checkedJournal,
+  idNextTo,
   keepsOnlyInput,
   keptJournal,
   refuseRestart,
@@ -62,7 +63,10 @@ export type How = { readonly deployment?: string | undefined; readonly edit?: In
 
 export type FailureOptions = How & PointOptions & { readonly takesAll: boolean; readonly depth: number };
 
-export type Planner = Pick<EngineAccess, "tables" | "invocationIdFor">;
+export type Planner = Pick<EngineAccess, "tables" | "invocationIdFor"> & {
+  /** Set if `tables` includes copies from other partitions. See `remote-callees.ts`. */
+  readonly isRemote?: (id: string) => boolean;
+};
 
 /** The fixed cost of planning one restart. */
 const PLAN_COST = 5 * ROW_COST;
@@ -72,7 +76,8 @@ function fromInput(
   { id, target }: Readonly<Invocation>,
   { deployment, edit }: How,
 ): RestartRecord {
-  const newId = engine.invocationIdFor({ ...target, isRun: false });
+  const fresh = engine.invocationIdFor({ ...target, isRun: false });
+  const newId = engine.tables.partitions.placement === undefined ? fresh : idNextTo(fresh, id);
   return {
     kind: "restart",
     id,

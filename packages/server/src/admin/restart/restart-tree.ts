@@ -22,6 +22,8 @@ export type RestartTree = {
   /** The restarts to apply before the root, innermost first. Empty for a large tree, whose slices plan their own callees. */
   readonly callees: readonly Restart[];
   readonly isLarge: boolean;
+  /** The failed callees in other partitions. The plan waits for their old outcomes, so restart them and plan again. */
+  readonly remote?: readonly string[];
 };
 
 /** The restarts that precede a tree within a large restart. */
@@ -59,6 +61,7 @@ export class TreePlanner {
   readonly #newIds = new Map<string, string>();
   readonly #locks = new Set<string>();
   readonly #callees: Restart[] = [];
+  readonly #remote = new Set<string>();
   #count = 0;
   #size = 0;
 
@@ -74,13 +77,22 @@ export class TreePlanner {
     const own = yield* this.#planOne(row, how, 0);
     if (own.calls.length === 0) return withoutCallees(this.#engine.tables, own);
     const root = yield* this.#withCallees(own, 0);
-    return { root, callees: this.#isLarge ? [] : this.#callees, isLarge: this.#isLarge };
+    return {
+      root,
+      callees: this.#isLarge ? [] : this.#callees,
+      isLarge: this.#isLarge,
+      remote: [...this.#remote],
+    };
   }
 
   /** Returns the ID of the invocation that a call to `newest` must wait for, or undefined if `newest` needs a restart. */
   successorOf(newest: Readonly<Invocation>): string | undefined {
     if (failureOf(newest) === undefined || this.#preceding?.isNew(newest) === true) return newest.id;
     refuseRemovedRestart(this.#engine.tables, newest);
+    if (this.#engine.isRemote?.(newest.id) === true) {
+      this.#remote.add(newest.id);
+      return newest.id;
+    }
     return this.#newIds.get(newest.id) ?? this.#preceding?.newIds.get(newest.id);
   }
 

@@ -24,12 +24,22 @@ import type { EngineAccess } from "../../engine/engine-access.ts";
 import { newestOf, UnsafeRestart } from "./history.ts";
 import { BYTES_PER_COST, readJournal, withPauses } from "./pausing.ts";
 import { withPreconditions } from "./preconditions.ts";
+import { withRemoteCallees } from "./remote-callees.ts";
+import type { Planner } from "./restart-records.ts";
 import { ENTRIES_PER_UNIT, sizeOf, TreePlanner, type RestartTree } from "./restart-tree.ts";
 
 const RETRY_MS = 500;
 const TRANSIENT: ReadonlySet<string> = new Set(["overloaded", "disk-full", "not-ready"]);
 /** The error codes of a server that is shutting down or has lost leadership. The next leader resumes the restart. */
 const ENDINGS: ReadonlySet<string> = new Set(["shutting-down", "outcome-unknown"]);
+
+/** The error codes of a plan that is waiting for another partition. */
+const REMOTE_DELAYS: ReadonlySet<string> = new Set([
+  ...TRANSIENT,
+  "shutting-down",
+  "partition-unavailable",
+  "invocation-not-completed",
+]);
 
 /** The restarts that this process is working on, by engine and new invocation ID. */
 const running = new WeakMap<Tables, Map<string, Promise<number>>>();
@@ -57,6 +67,8 @@ type Slice = {
   units: number;
   skipped: number;
 };
+
+type Planned = { readonly slice: Slice; readonly part: RestartPart };
 
 /** Resumes the restarts that an earlier process did not finish. */
 export function resumeRestarts(engine: EngineAccess, onDefect: (error: unknown) => void): void {
@@ -156,7 +168,9 @@ class SlicedRestart {
 
   /** Proposes the next part of the journal. Returns false if the part must be planned again. */
   async #copy(source: Source, position: number, units: number): Promise<boolean> {
-    const { slice, part } = await withPauses(this.#engine, () => this.#planSlice(source, position, units));
+    const planned = await this.#plan(source, position, units);
+    if (planned === undefined) return false;
+    const { slice, part } = planned;
     const trees = slice.trees.map((tree) => withPreconditions(this.#engine.tables, tree, source.takesAll));
     if (!trees.every((tree) => tree !== undefined)) return false;
     const restarts = trees.flat();
@@ -170,7 +184,22 @@ class SlicedRestart {
     return true;
   }
 
-  *#planSlice(source: Source, position: number, units: number): Work<{ slice: Slice; part: RestartPart }> {
+  /** Returns undefined, after a delay, if the partition of a callee is unavailable. */
+  async #plan(source: Source, position: number, units: number): Promise<Planned | undefined> {
+    try {
+      return await withRemoteCallees(this.#engine, (planner) =>
+        this.#planSlice(planner, source, position, units),
+      );
+    } catch (error) {
+      if (!(error instanceof HoldfastError && REMOTE_DELAYS.has(error.code))) throw error;
+      // The proposal fails if this server is stopping, which ends the retries.
+      await this.#propose({ kind: "keep-documents" });
+      await this.#engine.delay(RETRY_MS);
+      return undefined;
+    }
+  }
+
+  *#planSlice(planner: Planner, source: Source, position: number, units: number): Work<Planned> {
     const slice: Slice = { trees: [], newIds: new Map(), locks: new Set(), units: 0, skipped: 0 };
     const entries: JournalEntry[] = [];
     const calls: Array<readonly [number, string]> = [];
@@ -182,7 +211,7 @@ class SlicedRestart {
       slice.units +=
         (1 + entry.body.length / BYTES_PER_COST) / ENTRIES_PER_UNIT + (wait === undefined ? 0 : 1);
       if (wait?.callee !== undefined) {
-        const callee = yield* this.#calleeFor(source, slice, wait);
+        const callee = yield* this.#calleeFor(planner, source, slice, wait);
         calls.push([wait.completionId, callee]);
         if (callee !== "") entry = withCallees(entry, new Map([[wait.callee, callee]]));
       } else if (wait !== undefined) waits.push(entries.length);
@@ -192,12 +221,16 @@ class SlicedRestart {
   }
 
   /** Returns the invocation that a kept call waits for, or "" if there is none. Adds its restart to the slice if it needs one. */
-  *#calleeFor(source: Source, slice: Slice, { index, callee = "" }: Wait): Work<string> {
+  *#calleeFor(engine: Planner, source: Source, slice: Slice, { index, callee = "" }: Wait): Work<string> {
     yield ROW_COST;
-    const { tables } = this.#engine;
+    const { tables } = engine;
     const called = tables.invocations.get(callee);
     // After a purge, an unrelated call with the same idempotency key gets the same ID.
-    if (called === undefined || called.createdAt > source.completedAt) {
+    // The times of another partition are not comparable, because a call can arrive there after its caller has completed.
+    if (
+      called === undefined ||
+      (called.createdAt > source.completedAt && engine.isRemote?.(callee) !== true)
+    ) {
       slice.skipped += 1;
       return "";
     }
@@ -205,7 +238,7 @@ class SlicedRestart {
     const newest = newestOf(tables, called);
     const { ids, after } = this.#created;
     const isNew = ({ id, createdAt }: Readonly<Invocation>): boolean => ids.has(id) || createdAt > after;
-    const planner = new TreePlanner(this.#engine, source.takesAll, { ...slice, isNew });
+    const planner = new TreePlanner(engine, source.takesAll, { ...slice, isNew });
     try {
       return planner.successorOf(newest) ?? addTree(slice, yield* planner.plan(newest, {}));
     } catch (error) {

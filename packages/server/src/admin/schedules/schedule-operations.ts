@@ -46,6 +46,8 @@ const NEXT_SHOWN = 10;
 export const SCHEDULE_PAGE_DEFAULT = 100;
 export const SCHEDULE_PAGE_MAX = 1_000;
 const NAME_SHOWN = 300;
+/** How long a manual run waits for the report of another partition, and how often it checks for it, in ms. */
+const [REPORTED_MS, POLL_MS] = [5_000, 5];
 
 const overlap = oneOf(...OVERLAPS);
 
@@ -170,7 +172,12 @@ export class ScheduleOperations {
   async run(name: string, request: unknown): Promise<ScheduleTime> {
     const given = readFields(request, { overlap });
     const time = dueTime(this.#engine, this.#row(name), this.#engine.now());
-    const { times } = await this.#change(name, { op: "run", times: [time], ...given });
+    await this.#propose(name, { op: "run", times: [time], ...given });
+    const isSent = (): boolean | undefined =>
+      this.#engine.tables.schedules.get(name)?.running.some((run) => run.isSent && run.due === time.due);
+    for (let waitedMs = 0; waitedMs < REPORTED_MS && isSent() === true; waitedMs += POLL_MS)
+      await this.#engine.delay(POLL_MS);
+    const { times } = await this.get(name);
     const due = iso(time.due);
     const asked = times.filter((each) => each.by === "run" && each.due === due);
     // If there is no entry, a backfill has already pushed it out of the history.

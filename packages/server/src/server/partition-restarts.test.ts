@@ -1,0 +1,92 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { object, service, TerminalError } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
+
+import { servePartitions } from "./testing/partitions.ts";
+
+const post = async (url: string, body: unknown) => {
+  const headers = { "content-type": "application/json" };
+  return await (await fetch(url, { method: "POST", headers, body: JSON.stringify(body) })).json();
+};
+
+for (const [size, extra] of [
+  ["small", 0],
+  ["large", 1_100],
+] as const)
+  it(`resumes the failed callees of a ${size} restart in their partitions, and repeats no finished work`, async (t) => {
+    const done: string[] = [];
+    let isBroken = true;
+    const bank = object("bank", {
+      note: (ctx, what: string) => ctx.run("note", () => void done.push(what)),
+      pay: async (ctx, next?: string) => {
+        await ctx.run("reserve", () => void done.push(`reserve ${ctx.key}`));
+        if (next !== undefined) return await ctx.call(bank.pay, next, undefined);
+        return await ctx.run("charge", () => {
+          if (isBroken) throw new TerminalError("declined");
+          return "paid";
+        });
+      },
+    });
+    const shop = service("shop", {
+      buy: async (ctx, keys: string[]) => {
+        await Promise.all(Array.from({ length: extra }, () => ctx.sleep("1ms")));
+        await ctx.call(bank.note, keys[1], "called");
+        void ctx.send(bank.note, keys[2], "sent");
+        return await ctx.call(bank.pay, keys[1], keys[2]);
+      },
+    });
+    const { adminUrl, ingressUrls, keyIn, partitionOf, servers } = await servePartitions(t, [bank, shop]);
+    const keys = [0, 1, 2].map((partition) => keyIn(partition));
+    const resultOf = (id: string) =>
+      until(() => servers[partitionOf(id)].engine.tables.invocations.get(id).result);
+    const headers = { "content-type": "application/json" };
+    const response = await fetch(`${ingressUrls[0]}/shop/buy`, {
+      method: "POST",
+      headers,
+      body: JSON.stringify(keys),
+    });
+    assert.match(await response.text(), /declined/);
+    const [id] = [...response.headers.values()].filter((value) => value.startsWith("inv_"));
+    isBroken = false;
+    const restart = (options = {}) =>
+      post(`${adminUrl}/invocations/${id}/restart`, { fromCommand: "failed", ...options });
+    assert.equal((await restart({ dryRun: true })).dryRun, true);
+    const { newInvocationId, ...rest } = await restart();
+    assert.equal(rest.outcome, "done", JSON.stringify(rest));
+    assert.equal(partitionOf(newInvocationId), 0);
+    assert.equal(Buffer.from((await resultOf(newInvocationId)).value).toString(), '"paid"');
+    assert.deepEqual(
+      done.toSorted(),
+      ["called", `reserve ${keys[1]}`, `reserve ${keys[2]}`, "sent"].toSorted(),
+    );
+  });
+
+it("joins the finished remote callee of a call that a restart issues again", async (t) => {
+  let [runs, isBroken] = [0, true];
+  const bank = object("bank", { pay: (ctx) => ctx.run("charge", () => ++runs) });
+  const shop = object("shop", {
+    set: async (ctx, value: number) => ctx.state.set("price", value),
+    buy: async (ctx, key: string) => {
+      await ctx.state.get("price");
+      const paid = await ctx.call(bank.pay, key);
+      await ctx.run("ship", () => {
+        if (isBroken) throw new TerminalError("closed");
+      });
+      return paid;
+    },
+  });
+  const { adminUrl, ingressUrls, keyIn, servers } = await servePartitions(t, [bank, shop]);
+  const url = `${ingressUrls[0]}/shop/${keyIn(1)}`;
+  const resultOf = (id: string) => until(() => servers[1].engine.tables.invocations.get(id).result);
+  const { invocationId } = await post(`${url}/buy/send`, keyIn(2));
+  await resultOf(invocationId);
+  isBroken = false;
+  await resultOf((await post(`${url}/set/send`, 5)).invocationId);
+  const { newInvocationId, reason } = await post(`${adminUrl}/invocations/${invocationId}/restart`, {
+    fromCommand: "failed",
+  });
+  assert.match(reason, /state that has changed/);
+  assert.deepEqual([Buffer.from((await resultOf(newInvocationId)).value).toString(), runs], ["1", 1]);
+});
