@@ -249,22 +249,24 @@ export class Kafka {
     const uncommitted = start?.final?.isCommitted === false ? start.final : undefined;
     const stored = storedOffsets(this.#engine.tables, id) ?? uncommitted;
     const warnings: string[] = [];
-    const exact = `Only a subscription in this installation with group.id=${reader.groupId} continues exactly`;
+    const exact = `Only a subscription in this installation with group.id=${reader.groupId} continues exactly at this position`;
     if (stored !== undefined) {
+      let isCommitted = false;
       try {
         await reader.commitFinal(stored);
+        isCommitted = true;
       } catch (error) {
         const advice =
           error instanceof GroupAheadError
             ? `The group ${reader.groupId} is unchanged. To continue at its offsets in this installation, copy them to a new group`
-            : `${exact}. Before a move to another installation, make the broker reachable, stop any other consumer in the group, create the subscription again here with that group, and delete it again`;
+            : `${exact}. Before a move, and only if no other installation has used the group since, make the broker reachable, stop any other consumer in the group, create the subscription again here with that group, and delete it again`;
         warnings.push(
           `Subscription ${id} could not commit its final offsets (${stored.offsets.join(", ")}): ${describeError(error)}. ${advice}`,
         );
       }
-      start = { final: { ...stored, isCommitted: warnings.length === 0 } };
+      start = { final: { ...stored, isCommitted } };
     } else if (start?.final === undefined) {
-      // An inherited final position would need no warning here, because the previous subscription has committed it.
+      // Neither this subscription nor a predecessor has a position.
       warnings.push(
         `Subscription ${id} has no final offsets to commit, because it never reached its topic. ${exact}. ` +
           "This matters only for a move to another installation: subscribe there with that group and auto.offset.reset=earliest, which reads the whole topic if the group has no offsets",

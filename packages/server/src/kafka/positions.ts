@@ -117,7 +117,7 @@ async function inheritedPlaces(
     if (!isReset && ofGroup <= stored) continue;
     const effect = isReset
       ? "are read again"
-      : "are not skipped, even if another installation has delivered them. To skip them, copy the group's offsets to a new group.id, and subscribe with that";
+      : "are not skipped, even if another installation has delivered them. To avoid this, copy the offsets to a new group before you subscribe";
     const reason = `The previous subscription stopped at this offset, but the group's offset has changed to ${ofGroup}. The records in between ${effect}`;
     await delivery.noteFailure(partition, stored, reason, signal);
   }
