@@ -192,6 +192,14 @@ const log: readonly CommandEntry[] = [
   },
 ];
 
+const partitions: readonly CommandEntry[] = [
+  {
+    name: "grow",
+    summary: "spread the data of a stopped server over more partitions",
+    load: async () => (await import("./commands/partitions/grow.ts")).grow,
+  },
+];
+
 const state: readonly CommandEntry[] = [
   {
     name: "list",
@@ -480,6 +488,7 @@ export const commandGroups: readonly CommandGroup[] = [
         load: async () => (await import("./commands/restore.ts")).restore,
       },
       { name: "log", summary: "move data to or from a shared log", subcommands: log },
+      { name: "partitions", summary: "add partitions to existing data", subcommands: partitions },
     ],
   },
   {

@@ -23,6 +23,8 @@ export type Layout = {
   readonly slots: readonly number[];
   /** The services whose unscoped calls all run in one partition. */
   readonly pinned: readonly string[];
+  /** The invocations that growth has placed in another partition than that of their slot, by ID. See `growth/split.ts`. */
+  readonly exceptions?: Readonly<Record<string, number>>;
 };
 
 /** A layout, and the number of one partition in it. */
@@ -58,6 +60,8 @@ export function partitionOfPlace(layout: Layout, place: string): number {
 
 /** Returns undefined if the text is not an invocation ID. */
 export function partitionOfId(layout: Layout, id: string): number | undefined {
+  const { exceptions } = layout;
+  if (exceptions !== undefined && Object.hasOwn(exceptions, id)) return exceptions[id];
   const raw = parseInvocationId(id);
   return raw === undefined ? undefined : partitionOfKey(layout, raw);
 }

@@ -1,6 +1,6 @@
 /**
- * Backup exports for the CLI: storage locations, and functions that create and restore backups. This entry point is not
- * published.
+ * Backup exports for the CLI: storage locations, and functions that create and restore backups or add
+ * partitions. This entry point is not published.
  */
 export {
   BackupDamagedError,
@@ -13,6 +13,7 @@ export {
   restoreBackup,
   unpackBackup,
 } from "@holdfast/storage/backup";
+export { growDirectory, GrowthError } from "@holdfast/storage/growth";
 export {
   backupBucket,
   BackupDirectory,

@@ -40,6 +40,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["base", "Clocks, byte sockets and strict JSON parsing"],
   ],
   "packages/engine": [
+    ["growth", "Divides the rows of stopped partitions among more partitions"],
     ["apply.ts", "`Partition`, which applies one record and returns its effects"],
     ["check", "Consistency checks of the tables"],
     ["records", "One file per record type; `attempt-messages/` implements handler commands"],

@@ -56,6 +56,9 @@ function differs(data: string, stored: string, wanted: string): HoldfastError {
   return new HoldfastError(
     "config-invalid",
     {},
-    { message, hint: "Remove the setting, or use a new data directory." },
+    {
+      message,
+      hint: "Remove the setting. To add partitions to existing data, run holdfast partitions grow.",
+    },
   );
 }

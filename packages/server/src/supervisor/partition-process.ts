@@ -3,7 +3,7 @@
 import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { DirectoryLockedError } from "@holdfast/storage/data-directory";
+import { DirectoryLockedError, requirePartitionData } from "@holdfast/storage/data-directory";
 
 import { systemClock } from "../base/clock.ts";
 import { PartitionPeers } from "../cluster/partition-peers.ts";
@@ -33,6 +33,8 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
     };
     peers = new PartitionPeers(placement, secret, systemClock);
     try {
+      // The directory can disappear while the supervisor is running.
+      if (config.values["log.url"] === "") requirePartitionData(config.values.data);
       const server = await startWhenUnlocked({
         config,
         onFailed: fail,

@@ -9,6 +9,7 @@ import { createServer } from "node:net";
 import { connect } from "@holdfast/client";
 import { evenLayout, partitionOfId, partitionOfPlace } from "@holdfast/engine";
 import { serve } from "@holdfast/sdk";
+import { partitionDirectory, readLayout } from "@holdfast/storage/data-directory";
 import { freePort, TemporaryDirectory } from "@holdfast/testkit";
 
 import { systemClock } from "../../base/clock.ts";
@@ -22,7 +23,10 @@ export async function servePartitions(t, services, settings = {}) {
   t.after(() => opened.disposeAsync());
   const folder = opened.use(new TemporaryDirectory());
   const config = loadConfig({ arguments: { data: folder.path, "partitions.count": 3, ...settings } });
-  const layout = evenLayout(config.values["partitions.count"], config.values["partitions.pinned"]);
+  // If `settings.data` names a directory with partitions, they are served, and no deployment is registered.
+  const { generation, ...layout } =
+    readLayout(config.values.data) ??
+    evenLayout(config.values["partitions.count"], config.values["partitions.pinned"]);
   const numbers = Array.from({ length: layout.count }, (_, number) => number);
   const handlers = await serve({ services, port: await freePort(), log: () => {} });
   opened.defer(() => handlers.close());
@@ -44,7 +48,9 @@ export async function servePartitions(t, services, settings = {}) {
   const start = async (number: number): Promise<void> => {
     const placement = { ...layout, partition: number };
     const own = {
-      data: folder.file(String(number)),
+      data: generation
+        ? partitionDirectory(config.values.data, generation, number)
+        : folder.file(String(number)),
       "ingress.port": ingressPorts[number],
       "admin.port": adminPort,
     };
@@ -75,7 +81,7 @@ export async function servePartitions(t, services, settings = {}) {
   const adminToken = config.values["admin.token"] || undefined;
   /** One client for each partition's ingress. All of them use the same admin API. */
   const clients = ingressUrls.map((url) => connect({ url, adminUrl, adminToken }));
-  await clients[0].admin.deployments.register({ url: handlers.url });
+  if (!generation) await clients[0].admin.deployments.register({ url: handlers.url });
   /** Returns an object key, workflow key or scope that belongs to a partition. */
   const keyIn = (partition: number, prefix = "k"): string => {
     for (let number = 0; ; number++)

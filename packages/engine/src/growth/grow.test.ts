@@ -1,0 +1,145 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import fc from "fast-check";
+
+import { Partition } from "../apply.ts";
+import { checkTables } from "../check/check-tables.ts";
+import { BinaryWriter } from "../codec/binary.ts";
+import { decodeRecords, encodeRecord } from "../codec/record-codec.ts";
+import { evenLayout, partitionOfId, partitionOfPlace, placeOf, type Layout } from "../placement.ts";
+import type { LogRecord, RecordBody } from "../record.ts";
+import { isSlice } from "../rules/slices.ts";
+import { splitObjectKey, Tables, timerDue } from "../tables/tables.ts";
+import { playHistory } from "../testing/any-history.ts";
+import { rowsUnder } from "../testing/dump.ts";
+import { MemoryRows } from "../testing/memory-rows.ts";
+import { ratesHistory } from "../testing/rates-history.ts";
+import { streamsHistory } from "../testing/streams-history.ts";
+import { growPartitions, type OldPartition } from "./grow.ts";
+import { allWrites } from "./settled-rows.ts";
+
+type Grown = { readonly layout: Layout; readonly sources: readonly OldPartition[] };
+
+async function grow({ layout, sources }: Grown, count: number): Promise<Grown> {
+  const stores = Array.from({ length: count }, () => new MemoryRows());
+  const targets = stores.map((rows) => ({ rows, commit: async (writes) => rows.commit(writes) }));
+  return {
+    layout: await growPartitions(layout, sources, targets),
+    sources: stores.map((rows) => ({ rows, records: [] })),
+  };
+}
+
+function load({ rows, records }: OldPartition): Partition {
+  const partition = new Partition(new Tables(rows));
+  for (const record of records as LogRecord[]) partition.apply(record);
+  return partition;
+}
+
+/** Returns the first part of a random history, with a checkpoint in its middle. */
+function oldPartition(numbers: readonly number[], theme: number, sliceSize: number): OldPartition {
+  const writer = new BinaryWriter();
+  const applied = (record: LogRecord): void => encodeRecord(writer, record);
+  const options = { monitored: false, settings: { sliceSize, attemptsMax: sliceSize }, watcher: { applied } };
+  playHistory(numbers, options, [undefined, ratesHistory, streamsHistory(sliceSize)][theme]);
+  const records = decodeRecords(writer.take());
+  const [middle, end] = [0.3, 0.7].map((share) => Math.ceil(records.length * share));
+  const rows = new MemoryRows();
+  rows.commit(allWrites(load({ rows, records: records.slice(0, middle) }).tables));
+  return { rows, records: records.slice(middle, end) };
+}
+
+function assertKept(before: Tables, { layout, sources }: Grown): void {
+  const all = sources.map((source) => load(source).tables);
+  for (const [id, row] of before.invocations.all()) {
+    const tables = all[partitionOfId(layout, id)];
+    const kept = tables?.invocations.get(id);
+    // A pending cancellation can complete an invocation, which may have no retention.
+    if (kept === undefined) assert.notEqual(row.status, "completed");
+    else if (kept.journalLength > 0)
+      assert.deepEqual(tables.journal(kept, row.journalLength), before.journal(row));
+    if (kept === undefined)
+      assert.ok(Array.from(before.tasks.all()).length > 0 || before.deadlocks.hasSearches, `${id} is lost`);
+    assert.ok(all.every((other) => other === tables || other.invocations.get(id) === undefined));
+  }
+  for (const [key, { state }] of before.objects.all()) {
+    const { objects } = all[partitionOfPlace(layout, placeOf(layout, splitObjectKey(key)))];
+    assert.deepEqual(objects.get(key)?.state ?? new Map(), state);
+  }
+  const events = ({ events: { events: table } }: Tables) => rowsUnder(table, "events/");
+  for (const tables of all) {
+    assert.deepEqual(events(tables), events(before));
+    for (const [id, { live }] of tables.deployments.all()) {
+      const rows = [...tables.invocations.all()];
+      assert.equal(
+        live,
+        rows.filter(([, row]) => row.deployment === id && row.status !== "completed").length,
+      );
+    }
+  }
+}
+
+/** Kills invocations one by one, and asserts that every waiting one gets its turn. Returns early after `kills` of them. */
+function finish({ layout, sources }: Grown, kills: number): Grown {
+  const partitions = sources.map(load);
+  const logs = sources.map((): LogRecord[] => []);
+  const apply = (number: number, body: RecordBody): void => {
+    const record = { at: partitions[number].tables.meta.now, body };
+    logs[number].push(record);
+    partitions[number].apply(record);
+    assert.deepEqual(checkTables(partitions[number].tables).problems, []);
+  };
+  const step = (number: number): boolean => {
+    const { timers, meta, partitions: links } = partitions[number].tables;
+    const keys = [...timers.all()].filter(([key, { kind }]) => isSlice(kind) && timerDue(key) <= meta.now);
+    if (keys.length > 0) apply(number, { kind: "timers-fired", keys: keys.map(([key]) => key) });
+    const sender = links.others.find(
+      (from) => partitions[from].tables.partitions.link(number).tail > links.link(from).received + 1,
+    );
+    if (sender === undefined) return keys.length > 0;
+    const first = links.link(sender).received + 1;
+    const messages = [{ bytes: partitions[sender].tables.partitions.message(number, first) }];
+    apply(number, { kind: "receive", from: sender, first, messages, acknowledged: 0 });
+    return true;
+  };
+  const patterns = [...partitions[0].tables.limitRules.keys()];
+  const changes = patterns.map((pattern) => ({ pattern, rule: undefined, expectedVersion: -1 }));
+  if (kills === Infinity) apply(0, { kind: "change-limit-rules", changes });
+  for (let killed = 0; killed < kills; killed++) {
+    while (partitions.map((_, number) => step(number)).includes(true));
+    const live = partitions
+      .flatMap(({ tables }) => [...tables.invocations.all()])
+      .filter(([, row]) => row.status !== "completed");
+    const [id] = live.find(([, { status }]) => status !== "queued" && status !== "ready") ?? [];
+    if (id === undefined) {
+      if (kills === Infinity)
+        assert.deepEqual(
+          live.map(([each]) => each),
+          [],
+        );
+      break;
+    }
+    apply(partitionOfId(layout, id), { kind: "kill", id });
+  }
+  return { layout, sources: sources.map(({ rows }, number) => ({ rows, records: logs[number] })) };
+}
+
+test("random histories grow twice, keep their data, and then finish", async () => {
+  const histories = fc.array(fc.nat(100_000), { minLength: 400, maxLength: 1_200, size: "max" });
+  const property = fc.asyncProperty(
+    histories,
+    fc.nat(2),
+    fc.integer({ min: 1, max: 3 }),
+    async (numbers, theme, sliceSize) => {
+      const source = oldPartition(numbers, theme, sliceSize);
+      const grown = await grow({ layout: evenLayout(1), sources: [source] }, 2).catch((error) => {
+        if (!/has both an idempotency key|A restart is still/.test(error.message)) throw error;
+      });
+      fc.pre(grown !== undefined);
+      assertKept(load(source).tables, grown);
+      // The last kill leaves its messages in the outboxes.
+      finish(await grow(finish(grown, 2), 6), Infinity);
+    },
+  );
+  await fc.assert(property, { numRuns: Number(process.env["HOLDFAST_HISTORIES"] ?? 10), endOnFailure: true });
+});

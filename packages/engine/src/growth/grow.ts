@@ -1,0 +1,134 @@
+/**
+ * Divides stopped partitions into more partitions. The new count is a multiple of the old one, so each new partition takes
+ * its rows from exactly one old partition. The numbers in the keys of timers, lists and streams therefore stay unique, and
+ * journals are copied unchanged. See docs/internals/decisions/partitions.md.
+ */
+import { Partition } from "../apply.ts";
+import { must } from "../assert.ts";
+import { checkTables } from "../check/check-tables.ts";
+import { evenLayout, PARTITIONS_MAX, type Layout, type Placement } from "../placement.ts";
+import type { LogRecord } from "../record.ts";
+import { editBucket } from "../rules/limit-buckets.ts";
+import { watchDebt } from "../rules/limit-rates.ts";
+import { startAttempt } from "../rules/next-attempt.ts";
+import type { CheckpointWrite } from "../tables/packed-writes.ts";
+import type { RowSource } from "../tables/table.ts";
+import { Tables } from "../tables/tables.ts";
+import { GrowthError } from "./growth-error.ts";
+import { change, settle } from "./settle.ts";
+import { allWrites, SettledRows } from "./settled-rows.ts";
+import { Split, type Rebuilt } from "./split.ts";
+
+/** The limits of the rows that are in memory between two commits. */
+const BATCH_ROWS = 20_000;
+const BATCH_BYTES = 32 * 1024 * 1024;
+
+/** A checkpoint, and the records after it. */
+export type OldPartition = {
+  readonly rows: RowSource;
+  readonly records: AsyncIterable<LogRecord> | Iterable<LogRecord>;
+};
+
+/** An empty store. */
+export type NewPartition = {
+  readonly rows: RowSource;
+  commit(writes: Iterable<CheckpointWrite>): Promise<void>;
+};
+
+export function requireGrowth(from: number, count: number): void {
+  if (Number.isInteger(count / from) && count > from && count <= PARTITIONS_MAX) return;
+  throw new GrowthError(
+    `Cannot grow from ${from} to ${count} partitions`,
+    `Specify a multiple of ${from} that is greater than ${from} and at most ${PARTITIONS_MAX}.`,
+  );
+}
+
+/** Fills and verifies the new stores, and returns their layout. Never writes to the old ones. */
+export async function growPartitions(
+  old: Layout,
+  sources: readonly OldPartition[],
+  targets: readonly NewPartition[],
+): Promise<Layout> {
+  requireGrowth(old.count, targets.length);
+  const all: Tables[] = [];
+  for (const { rows, records } of sources) {
+    const partition = new Partition(new Tables(rows));
+    for await (const record of records) partition.apply(record);
+    all.push(partition.tables);
+  }
+  settle(all, old);
+  const exceptions: Record<string, number> = {};
+  const even = evenLayout(targets.length, old.pinned);
+  const splits = sources.map(({ rows }, partition) => {
+    const tables = must(all[partition], "partition");
+    return new Split({
+      tables,
+      rows: new SettledRows(rows, tables),
+      partition,
+      oldCount: old.count,
+      layout: { ...even, exceptions },
+    });
+  });
+  for (const split of splits) await commitInBatches(split.writes(), targets);
+  const layout = Object.keys(exceptions).length === 0 ? even : { ...even, exceptions };
+  for (const [partition, target] of targets.entries()) {
+    const rebuilt = must(splits[partition % old.count], "split").rebuiltIn(partition);
+    await rebuild(target, { ...layout, partition }, rebuilt);
+    const [found] = checkTables(new Tables(target.rows)).problems;
+    if (found !== undefined)
+      throw new GrowthError(
+        `The new partition ${partition} would be inconsistent: ${found.subject} ${found.problem}`,
+        "Run holdfast doctor to check the data. If it finds no problem, report this as a bug.",
+      );
+  }
+  return layout;
+}
+
+async function commitInBatches(
+  writes: Iterable<readonly [partition: number, write: CheckpointWrite]>,
+  targets: readonly NewPartition[],
+): Promise<void> {
+  const batches = new Map<number, CheckpointWrite[]>();
+  let [rows, bytes] = [0, 0];
+  const commit = async (): Promise<void> => {
+    await Promise.all([...batches].map(([to, batch]) => must(targets[to], "partition").commit(batch)));
+    batches.clear();
+    [rows, bytes] = [0, 0];
+  };
+  for (const [to, write] of writes) {
+    if (!batches.has(to)) batches.set(to, []);
+    batches.get(to)?.push(write);
+    bytes += write.value?.length ?? 0;
+    if (++rows >= BATCH_ROWS || bytes >= BATCH_BYTES) await commit();
+  }
+  await commit();
+}
+
+/** Admits the running and waiting invocations again, in order, which rebuilds the limit queues and the backlog. */
+async function rebuild(
+  target: NewPartition,
+  placement: Placement,
+  { debts, admitted }: Rebuilt,
+): Promise<void> {
+  const tables = new Tables(target.rows);
+  const commit = async (): Promise<void> => {
+    await target.commit(allWrites(tables));
+    tables.thaw();
+  };
+  const partition = new Partition(tables);
+  partition.apply({ at: 0, body: { kind: "set-placement", placement } });
+  for (const [bucket, debt] of debts)
+    change(tables, (fold) => {
+      editBucket(tables, bucket).debt = debt;
+      watchDebt(fold, bucket);
+    });
+  for (const { id } of admitted.toSorted(
+    (a, b) => a.rank - b.rank || b.priority - a.priority || a.seq - b.seq,
+  )) {
+    change(tables, (fold) => startAttempt(fold, tables.invocations.edit(id)));
+    // An empty record sets the timers that every record checks at its end.
+    partition.apply({ at: 0, body: { kind: "keep-documents" } });
+    if (tables.dirtyCount >= BATCH_ROWS) await commit();
+  }
+  await commit();
+}

@@ -1,0 +1,125 @@
+/**
+ * Brings the old partitions to a state that can be divided: no message is in an outbox, and no cancellation or delivery is
+ * half done. The changes stay in memory, so the old data remains usable.
+ */
+import { Partition } from "../apply.ts";
+import { must } from "../assert.ts";
+import { checkLinks, linkEndsOf } from "../check/check-links.ts";
+import { decodePartitionMessage } from "../codec/partition-codec.ts";
+import type { Effect } from "../effect.ts";
+import { defaultFoldSettings } from "../limits.ts";
+import type { Layout } from "../placement.ts";
+import type { RecordBody } from "../record.ts";
+import type { TimerRow } from "../rows.ts";
+import type { Fold } from "../rules/fold.ts";
+import { reservationOf } from "../rules/next-run.ts";
+import { budgetOf } from "../rules/slices.ts";
+import { closeExecutions } from "../rules/streams.ts";
+import type { Tables } from "../tables/tables.ts";
+import { GrowthError } from "./growth-error.ts";
+
+/** The slices that end by themselves. The limit queues and the backlog are rebuilt instead. */
+const FINISHED: ReadonlySet<TimerRow["kind"]> = new Set([
+  "tasks",
+  "deadlock",
+  "list",
+  "event-waiters",
+  "event-starts",
+]);
+export const RUN_FIRST = "Start the server, let it run for a minute, stop it, and repeat the command.";
+
+/** Changes the tables like a record, but without one. Returns the effects. */
+export function change(tables: Tables, run: (fold: Fold) => void): Effect[] {
+  const budget = budgetOf(tables.settings);
+  const fold: Fold = {
+    tables,
+    watcher: undefined,
+    at: tables.meta.now,
+    effects: [],
+    budget,
+    backlogged: 0,
+    dequeued: "",
+  };
+  tables.begin();
+  run(fold);
+  tables.end();
+  return fold.effects;
+}
+
+export function settle(all: readonly Tables[], layout: Layout): void {
+  const [problem] = checkLinks(layout, new Map(all.map(linkEndsOf).entries()));
+  if (problem !== undefined) throw new GrowthError(problem, "Restore a backup of all partitions.");
+  if (all.some(({ restarts }) => restarts.ids.length > 0))
+    throw new GrowthError("A restart is still copying a journal", RUN_FIRST);
+  const partitions = all.map((tables) => new Settling(tables));
+  for (let isBusy = true; isBusy;) {
+    for (const partition of partitions) partition.finishSlices();
+    isBusy = false;
+    // Partition 0 sends first, so every receiver has the configuration of the other senders.
+    for (const [from, sender] of all.entries())
+      for (const to of sender.partitions.others)
+        if (must(partitions[to], "partition").receive(from, sender, to)) isBusy = true;
+    if (!isBusy) isBusy = partitions.filter((partition) => partition.closeExecutions()).length > 0;
+  }
+}
+
+class Settling {
+  readonly #tables: Tables;
+  readonly #partition: Partition;
+  readonly #slices = new Set<string>();
+
+  constructor(tables: Tables) {
+    this.#tables = tables;
+    this.#partition = new Partition(tables);
+    const settings = { ...defaultFoldSettings, ...tables.settings, edition: defaultFoldSettings.edition };
+    this.#apply({ kind: "engine-started", epoch: tables.meta.epoch, settings });
+    for (const [key, { kind }] of tables.timers.all()) if (FINISHED.has(kind)) this.#slices.add(key);
+  }
+
+  finishSlices(): void {
+    for (const key of this.#slices) {
+      this.#slices.delete(key);
+      this.#apply({ kind: "timers-fired", keys: [key] });
+    }
+  }
+
+  /** Returns false if there was no message to apply. */
+  receive(from: number, sender: Tables, to: number): boolean {
+    const { received } = this.#tables.partitions.link(from);
+    const { tail } = sender.partitions.link(to);
+    for (let first = received + 1; first < tail; first++) {
+      const bytes = sender.partitions.message(to, first);
+      const decoded = decodePartitionMessage(bytes);
+      // Only a server has the secret from which the reserved ID is derived.
+      if (
+        decoded.kind === "invoke" &&
+        decoded.target.kind === "run" &&
+        reservationOf(this.#tables, decoded.target) !== undefined
+      )
+        throw new GrowthError(`A workflow is still being sent to partition ${to}`, RUN_FIRST);
+      this.#apply({ kind: "receive", from, first, messages: [{ bytes, decoded }], acknowledged: 0 });
+    }
+    return received + 1 < tail;
+  }
+
+  /** Withdraws the stream output of the steps that were running. Returns true if that caused a message. */
+  closeExecutions(): boolean {
+    const tables = this.#tables;
+    let hasSent = false;
+    for (const [, row] of tables.invocations.all())
+      if (row.status === "running" && row.extras?.streams !== undefined) {
+        const effects = change(tables, (fold) => closeExecutions(fold, row, "withdrawn"));
+        hasSent ||= effects.some(({ kind }) => kind === "send-messages");
+      }
+    return hasSent;
+  }
+
+  #apply(body: RecordBody): void {
+    const { timers, meta } = this.#tables;
+    for (const effect of this.#partition.apply({ at: meta.now, body }).effects) {
+      const timer = effect.kind === "set-timer" ? timers.get(effect.key) : undefined;
+      if (effect.kind === "set-timer" && timer !== undefined && FINISHED.has(timer.kind))
+        this.#slices.add(effect.key);
+    }
+  }
+}

@@ -1,0 +1,51 @@
+/** The encoded rows of a checkpoint, with the changes that its tables hold in memory. */
+import type { PackedWrites } from "../tables/packed-writes.ts";
+import type { RowSource } from "../tables/table.ts";
+import type { Tables } from "../tables/tables.ts";
+
+const SCAN_ROWS = 100;
+
+/** Starts a checkpoint, and returns all of its writes. */
+export function allWrites(tables: Tables): PackedWrites {
+  tables.freeze();
+  tables.encodeFrozen(Number.POSITIVE_INFINITY);
+  return tables.frozenWrites();
+}
+
+export class SettledRows {
+  readonly #stored: RowSource;
+  /** By table and key. Undefined marks a deleted row. */
+  readonly #changed = new Map<string, Map<string, Uint8Array | undefined>>();
+
+  /** The tables must not change afterward. */
+  constructor(stored: RowSource, tables: Tables) {
+    this.#stored = stored;
+    for (const { table, key, value } of allWrites(tables)) {
+      const rows = this.#changed.get(table) ?? new Map<string, Uint8Array | undefined>();
+      // The store also replaces unpaired surrogates.
+      this.#changed.set(table, rows.set(key.toWellFormed(), value));
+    }
+  }
+
+  chunk(key: string): Uint8Array | undefined {
+    return this.#changed.get("journal")?.get(key) ?? this.#stored.get("journal", key);
+  }
+
+  /** Yields the rows whose keys have a prefix, in no particular order. */
+  *all(table: string, prefix = ""): Generator<readonly [key: string, value: Uint8Array], void, void> {
+    const changed = this.#changed.get(table);
+    for (let from = prefix, isFull = true; isFull;) {
+      const rows = this.#stored.scan(
+        table,
+        from,
+        prefix === "" ? "\uffff" : `${prefix}\u{10ffff}`,
+        SCAN_ROWS,
+      );
+      yield* rows.filter(([key]) => changed?.has(key) !== true);
+      isFull = rows.length === SCAN_ROWS;
+      from = `${rows.at(-1)?.[0]}\u0000`;
+    }
+    for (const [key, value] of changed ?? [])
+      if (value !== undefined && key.startsWith(prefix)) yield [key, value];
+  }
+}

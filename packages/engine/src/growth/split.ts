@@ -1,0 +1,317 @@
+/** Assigns each row of one old partition to new partitions. A row of an unknown kind is rejected, so none is lost. */
+import { must } from "../assert.ts";
+import { jsonCodec } from "../codec/event-codec.ts";
+import { decodeInvocation, encodeInvocation } from "../codec/invocation-codec.ts";
+import { chunkKey } from "../codec/journal-codec.ts";
+import {
+  decodeBucket,
+  decodeDeployment,
+  decodeObject,
+  decodeReleaseHistory,
+  decodeTimer,
+  encodeDeployment,
+  encodeJsonRow,
+} from "../codec/row-codec.ts";
+import { STREAM_CODEC } from "../codec/sequence-codec.ts";
+import type { EventWaiterRow, TopicRow } from "../event-rows.ts";
+import { partitionOfId, partitionOfPlace, placeOf, type Layout } from "../placement.ts";
+import type { HandlerOutcomes } from "../release-rows.ts";
+import type { Debt, Invocation, TimerRow } from "../rows.ts";
+import { groupKeyOf } from "../rules/call-groups.ts";
+import { setExtras } from "../rules/fold.ts";
+import { placeOfStream } from "../rules/remote-streams.ts";
+import { columnsOf } from "../tables/invocation-table.ts";
+import type { CheckpointWrite } from "../tables/packed-writes.ts";
+import { GROUPS, splitObjectKey, type Tables } from "../tables/tables.ts";
+import { GrowthError } from "./growth-error.ts";
+import type { SettledRows } from "./settled-rows.ts";
+
+/** Every partition keeps all exceptions in memory, and stores them in one row. */
+const EXCEPTIONS_MAX = 10_000;
+/** The ingress does not follow a longer chain of callers either. */
+const CALLERS_MAX = 100;
+const TOPIC = jsonCodec<TopicRow>("A topic");
+const WAITER = jsonCodec<EventWaiterRow>("An event waiter");
+const NO_OUTCOMES = { succeeded: 0, failed: 0, stalled: 0 };
+
+type Write = readonly [partition: number, write: CheckpointWrite];
+/** The new partitions of a row. The function form returns each partition's version of the row, if it has one. */
+type Copies = number | "all" | "none" | ((partition: number) => Uint8Array | undefined);
+
+/** The parts of a new partition that are recomputed instead of copied. */
+export type Rebuilt = {
+  readonly debts: Map<string, Debt>;
+  /** The invocations that were running or waiting for an attempt. The other fields determine their order. */
+  readonly admitted: Array<{
+    readonly id: string;
+    readonly rank: number;
+    readonly priority: number;
+    readonly seq: number;
+  }>;
+  /** The numbers of pinned invocations, stalled invocations and event waiters. */
+  readonly counts: Map<string, number>;
+};
+
+export type SplitOptions = {
+  readonly tables: Tables;
+  readonly rows: SettledRows;
+  /** The number of the old partition. The new partition with the same number keeps the rows that belong to no key. */
+  readonly partition: number;
+  readonly oldCount: number;
+  /** The new layout, to which this class adds exceptions. */
+  readonly layout: Layout & { readonly exceptions: Record<string, number> };
+};
+
+export class Split {
+  readonly #old: SplitOptions;
+  readonly #rebuilt = new Map<number, Rebuilt>();
+  /** The new partition of each list and stream, by its number. */
+  readonly #sequences = new Map<number, number>();
+  #exceptions = 0;
+
+  constructor(options: SplitOptions) {
+    this.#old = options;
+    for (let to = options.partition; to < options.layout.count; to += options.oldCount)
+      this.#rebuilt.set(to, { debts: new Map(), admitted: [], counts: new Map() });
+  }
+
+  /** Valid after all writes have been read. */
+  rebuiltIn(partition: number): Rebuilt {
+    return must(
+      this.#rebuilt.get(partition),
+      `partition ${partition} among the parts of ${this.#old.partition}`,
+    );
+  }
+
+  *writes(): Generator<Write, void, void> {
+    const { rows } = this.#old;
+    this.#exceptions = Object.keys(this.#old.layout.exceptions).length;
+    for (const [, value] of rows.all("invocations")) yield* this.#invocation(decodeInvocation(value));
+    for (const [key, value] of rows.all("meta", "streams/"))
+      this.#sequences.set(STREAM_CODEC.decode(value).id, this.#ofStream(key));
+    for (const [, value] of rows.all("meta", "event-waiters/")) {
+      const { id, topic } = WAITER.decode(value);
+      this.#count(this.#ofId(id), topic);
+    }
+    const tables: Record<string, (key: string, value: Uint8Array) => Copies> = {
+      objects: (key, value) => this.#object(key, value),
+      // The other inboxes are limit queues and the backlog.
+      inbox: (key) =>
+        key.startsWith("\u0001") ? "none" : this.#ofObject(key.slice(0, key.lastIndexOf("\u0000"))),
+      timers: (_key, value) => this.#timer(decodeTimer(value)),
+      deployments: (id, value) => (to) =>
+        encodeDeployment({ ...decodeDeployment(value), live: this.#counted(to, id) }),
+      meta: (key, value) => this.#meta(key, value),
+    };
+    for (const [table, copiesOf] of Object.entries(tables))
+      for (const [key, stored] of rows.all(table)) {
+        const copies = copiesOf(key, stored);
+        if (copies === "none") continue;
+        for (const to of typeof copies === "number" ? [copies] : this.#rebuilt.keys()) {
+          const value = typeof copies === "function" ? copies(to) : stored;
+          if (value !== undefined) yield [to, { table, key, value }];
+        }
+      }
+  }
+
+  *#invocation(row: Invocation): Generator<Write, void, void> {
+    const { id, target } = row;
+    const to = this.#place(row);
+    this.#withdraw(row, to);
+    if (row.source.kind === "invocation") setExtras(row, { principal: principalOf(this.#old.tables, row) });
+    if (row.status !== "completed" && row.deployment !== undefined) this.#count(to, row.deployment);
+    if (row.extras?.stalledOn !== undefined)
+      this.#count(to, `releases/${target.service} ${row.extras.stalledOn} ${target.handler}`);
+    for (const list of row.extras?.lists ?? []) this.#sequences.set(list, to);
+    yield [to, { table: "invocations", key: id, value: encodeInvocation(row), columns: columnsOf(row) }];
+    for (const key of row.chunks.map((first) => chunkKey(id, first)))
+      yield [to, { table: "journal", key, value: must(this.#old.rows.chunk(key), `journal chunk ${key}`) }];
+  }
+
+  /** Returns the new partition of an invocation, and adds an exception if its ID would select another one. */
+  #place(row: Readonly<Invocation>): number {
+    const { layout, partition } = this.#old;
+    const wanted = this.#homeOf(row);
+    // An earlier exception can keep an invocation in a partition that does not have its slot.
+    const to = this.#rebuilt.has(wanted) ? wanted : partition;
+    if (to === partitionOfId(layout, row.id)) return to;
+    if (row.idempotencyKey !== undefined && placeOf(layout, row.target) === undefined && isGrouped(row))
+      throw new GrowthError(
+        `${row.id} has both an idempotency key and debounce or singleton, which needs a scope with several partitions`,
+        `Give the calls to ${row.target.service}/${row.target.handler} a scope, and let the in-flight ones finish.`,
+      );
+    if (++this.#exceptions > EXCEPTIONS_MAX)
+      throw new GrowthError(
+        `More than ${EXCEPTIONS_MAX} invocations must stay with their original or their debounce or singleton group`,
+        "Purge completed restarts, let the grouped calls finish, and repeat the command.",
+      );
+    layout.exceptions[row.id] = to;
+    return to;
+  }
+
+  #homeOf(row: Readonly<Invocation>): number {
+    const { layout, tables } = this.#old;
+    for (let each = row; ;) {
+      const place = placeOf(layout, each.target) ?? (isGrouped(each) ? groupKeyOf(each) : undefined);
+      if (place !== undefined) return partitionOfPlace(layout, place);
+      // A restart receives the signals of its original.
+      const original = each.source.kind === "restart" ? tables.invocations.get(each.source.id) : undefined;
+      if (original === undefined) return this.#ofId(each.id);
+      each = original;
+    }
+  }
+
+  /** Takes an invocation out of its slots and queues, and notes whether the new partition must admit it. */
+  #withdraw(row: Invocation, to: number): void {
+    const { backlog, queueing } = row.extras ?? {};
+    const isQueued = row.status === "ready" && row.inboxSeq !== 0;
+    if (row.status === "running" || backlog !== undefined || isQueued) {
+      const [rank, priority] = isQueued
+        ? [row.attempt > 0 ? 2 : 3, row.attempt > 0 ? 0 : (queueing?.priority ?? 0)]
+        : [backlog ? 1 : 0, 0];
+      this.rebuiltIn(to).admitted.push({ id: row.id, rank, priority, seq: backlog?.[1] ?? row.inboxSeq });
+      row.status = "ready";
+      row.inboxSeq = 0;
+    }
+    if (this.#old.tables.backlog.queues.some(({ id, isNew }) => isNew && id === backlog?.[0]))
+      row.deployment = undefined;
+    row.hasSlot = false;
+    setExtras(row, { backlog: undefined, claim: undefined, handlerBucket: undefined });
+  }
+
+  #object(key: string, value: Uint8Array): number {
+    const to = this.#ofObject(key);
+    for (const list of decodeObject(value).lists?.values() ?? []) this.#sequences.set(list, to);
+    return to;
+  }
+
+  #timer({ kind, id }: TimerRow): Copies {
+    if (["sleep", "start", "retry", "expiry"].includes(kind)) return this.#ofId(id);
+    if (["rate", "limits", "limit-sweep", "backlog", "probe"].includes(kind)) return "none";
+    if (kind === "schedule" || kind === "batch") return this.#old.partition;
+    if (kind === "promises") return this.#ofObject(id);
+    if (kind === "stream") return this.#ofStream(id);
+    if (kind === "event") return "all";
+    throw unknownRow(`a timer of the kind ${kind}`);
+  }
+
+  #meta(key: string, value: Uint8Array): Copies {
+    const { layout, partition, tables } = this.#old;
+    const [kind = "", second = ""] = key.split("/");
+    if (["partition", "limit-rules", "tag-paths", "event-log", "events", "event-ids"].includes(kind))
+      return "all";
+    if (kind === "backlog" || kind === "log-mark") return "none";
+    if (kind === "batches" || kind.startsWith("schedule")) return partition;
+    switch (kind) {
+      case "lanes":
+      case "shares":
+        return this.#keepDebt(key, decodeBucket(value).debt);
+      case "groups": {
+        const [service = "", , objectKey = "", scope = ""] = JSON.parse(key.slice(GROUPS.length)) as string[];
+        return partitionOfPlace(
+          layout,
+          placeOf(layout, { service, key: objectKey, scope: scope || undefined }) ?? key,
+        );
+      }
+      case "documents":
+        return key === "documents/ids-secret" ? "all" : partition;
+      case "releases":
+        return (to) => this.#releasesIn(to, key, value);
+      case "deadlock":
+        return this.#ofObject(JSON.parse(key.slice("deadlock/counters/".length)) as string);
+      case "streams":
+        return this.#ofStream(key);
+      case "lists":
+      case "pages":
+        return must(this.#sequences.get(Number(second)), `owner of ${key}`);
+      case "topics":
+        return (to) => {
+          const topic = { ...TOPIC.decode(value), waiters: this.#counted(to, key) };
+          return topic.waiters === 0 && topic.first === topic.next ? undefined : TOPIC.encode(topic);
+        };
+      case "event-waiters":
+        return this.#ofId(WAITER.decode(value).id);
+      case "partitions":
+        if (second === "aliases") return this.#ofId(must(tables.partitions.aliases.get(key), key));
+        if (["placement", "links", "outbox"].includes(second)) return "none";
+    }
+    throw unknownRow(`the row ${JSON.stringify(key)}`);
+  }
+
+  /** Each part keeps the whole debt of a service, so that growth does not grant a second burst. */
+  #keepDebt(bucket: string, debt: Debt | undefined): Copies {
+    const [root, scope = ""] = bucket.split("/");
+    if (debt === undefined) return "none";
+    for (const [to, { debts }] of this.#rebuilt)
+      if (root === "shares" || to === partitionOfPlace(this.#old.layout, scope)) debts.set(bucket, debt);
+    return "none";
+  }
+
+  /** The outcomes stay in the old partition's number, except for the stalled invocations, which count where they run. */
+  #releasesIn(to: number, key: string, value: Uint8Array): Uint8Array {
+    const history = decodeReleaseHistory(value);
+    for (const { number, handlers } of history.releases)
+      for (const [index, outcomes] of handlers.entries()) {
+        const { handler } = outcomes;
+        const stalledIn = (each: number): number => this.#counted(each, `${key} ${number} ${handler}`);
+        const moved = [...this.#rebuilt.keys()].reduce(
+          (sum, each) => sum + (each === to ? 0 : stalledIn(each)),
+          0,
+        );
+        const none: HandlerOutcomes = {
+          handler,
+          ...NO_OUTCOMES,
+          suspended: 0,
+          opening: NO_OUTCOMES,
+          streak: 0,
+          streakSince: 0,
+          lastFailureAt: 0,
+        };
+        handlers[index] =
+          to === this.#old.partition
+            ? { ...outcomes, stalled: outcomes.stalled - moved }
+            : { ...none, stalled: stalledIn(to) };
+      }
+    return encodeJsonRow(history);
+  }
+
+  #ofId(id: string): number {
+    return partitionOfId(this.#old.layout, id) ?? partitionOfPlace(this.#old.layout, id);
+  }
+
+  #ofObject(key: string): number {
+    const { layout } = this.#old;
+    return partitionOfPlace(layout, placeOf(layout, splitObjectKey(key)) ?? "");
+  }
+
+  #ofStream(key: string): number {
+    return partitionOfPlace(this.#old.layout, placeOfStream(key));
+  }
+
+  #count(to: number, name: string): void {
+    this.rebuiltIn(to).counts.set(name, this.#counted(to, name) + 1);
+  }
+
+  #counted(to: number, name: string): number {
+    return this.rebuiltIn(to).counts.get(name) ?? 0;
+  }
+}
+
+/** Returns the ingress principal who started the chain of calls. The callers may end up in other partitions. */
+function principalOf({ invocations }: Tables, row: Readonly<Invocation>): string | undefined {
+  let each: Readonly<Invocation> | undefined = row;
+  for (let depth = 0; each !== undefined && depth < CALLERS_MAX; depth++) {
+    if (each.extras?.principal !== undefined) return each.extras.principal;
+    if (each.source.kind === "ingress") return each.source.id || undefined;
+    each = invocations.get(each.source.id);
+  }
+  return undefined;
+}
+
+function isGrouped(row: Readonly<Invocation>): boolean {
+  return row.status !== "completed" && groupKeyOf(row) !== undefined;
+}
+
+function unknownRow(what: string): GrowthError {
+  return new GrowthError(`This version cannot assign ${what} to a partition`, "Report this as a bug.");
+}

@@ -1,0 +1,69 @@
+import assert from "node:assert/strict";
+import { cpSync, readdirSync } from "node:fs";
+import { test } from "node:test";
+import { fileURLToPath } from "node:url";
+
+import { TemporaryDirectory } from "@holdfast/testkit";
+
+import { openDataDirectory, partitionDirectories, readLayout } from "./data-directory.ts";
+import { inspectDataDirectory } from "./doctor.ts";
+import { growDirectory } from "./growth.ts";
+import { noteMoved } from "./moved-directory.ts";
+
+const FIXTURES = fileURLToPath(new URL("fixtures/", import.meta.url));
+
+async function summaryOf(directory: string) {
+  const { problems, tables } = await inspectDataDirectory(directory);
+  assert.deepEqual(problems, []);
+  return [tables.invocations, tables.objects, tables.journalEntries];
+}
+
+for (const name of ["3-busy", "5"])
+  test(`the golden directory ${name} grows to four partitions, whose logs continue above the old one`, async () => {
+    using data = new TemporaryDirectory();
+    cpSync(`${FIXTURES}data-format-${name}`, data.path, { recursive: true });
+    const [before, { log }] = [await summaryOf(data.path), await inspectDataDirectory(data.path)];
+    assert.equal(await growDirectory(data.path, 4), 1);
+    assert.deepEqual(await summaryOf(data.path), before);
+    const { partitions } = await inspectDataDirectory(data.path);
+    assert.deepEqual(
+      partitions.map((each) => each.log.firstPosition > log.lastPosition),
+      [true, true, true, true],
+    );
+  });
+
+test("a crash at any step leaves the old partitions or the new ones, and the command can be repeated", async () => {
+  using folder = new TemporaryDirectory();
+  const data = folder.file("data");
+  cpSync(`${FIXTURES}data-format-6-served`, data, { recursive: true });
+  const before = await summaryOf(data);
+  for (const [from, to] of [
+    [1, 2],
+    [2, 4],
+  ]) {
+    const crashes = new Map<string, string>();
+    const onStep = (step: string): void => {
+      if (crashes.has(step)) return;
+      crashes.set(step, folder.file(`${to}-${step}`));
+      cpSync(data, crashes.get(step), { recursive: true, filter: (path) => !/lock\.|-shm$/.test(path) });
+    };
+    assert.equal(await growDirectory(data, to, { onStep }), from);
+    assert.equal(crashes.size, from === 1 ? 6 : 5);
+    for (const [step, crashed] of crashes) {
+      const count = ["switched", "replaced"].includes(step) ? to : from;
+      assert.equal(readLayout(crashed)?.count ?? 1, count, step);
+      assert.deepEqual(await summaryOf(crashed), before, step);
+      assert.equal(await growDirectory(crashed, to), count, step);
+      assert.deepEqual(await summaryOf(crashed), before, step);
+      const names = readdirSync(crashed).filter((name) => !name.startsWith("lock."));
+      assert.deepEqual(names, ["checkpoint.db", `partitions-${to / 2}`, "partitions.json"], step);
+    }
+  }
+  await assert.rejects(growDirectory(data, 6), { name: "GrowthError", message: /from 4 to 6/ });
+  const [, second] = partitionDirectories(data, readLayout(data));
+  const running = await openDataDirectory(second);
+  await assert.rejects(growDirectory(data, 8), { name: "DirectoryLockedError" });
+  await running.close();
+  noteMoved(second, "postgres://db/holdfast");
+  await assert.rejects(growDirectory(data, 8), { name: "GrowthError", hint: /log copy/ });
+});

@@ -1,0 +1,172 @@
+/**
+ * Adds partitions to a stopped data directory. The new partitions are built in a new generation, next to the old data.
+ * Replacing the layout file switches to them, so a crash leaves either the old partitions or the new ones in use.
+ */
+
+import { existsSync, readdirSync, rmSync, statSync } from "node:fs";
+import { join } from "node:path";
+
+import { decodeRecords, evenLayout, type LogRecord } from "@holdfast/engine";
+import {
+  growPartitions,
+  GrowthError,
+  requireGrowth,
+  type NewPartition,
+  type OldPartition,
+} from "@holdfast/engine/growth";
+
+import { beginLog, requireSpace, syncPartition } from "./backup/restore.ts";
+import { openDataDirectory, type DataDirectory } from "./data-directory.ts";
+import { giveToOwner, lockDirectory } from "./directory-lock.ts";
+import { LOG_POSITION_FILE } from "./log-position.ts";
+import { NodeDisk } from "./log/node-disk.ts";
+import { hasMoved } from "./moved-directory.ts";
+import {
+  generationName,
+  generationsIn,
+  partitionDirectories,
+  partitionDirectory,
+  readLayout,
+  requireLayoutFile,
+  requirePartitionData,
+  writeLayout,
+  writePlaceholder,
+  type StoredLayout,
+} from "./partition-layout.ts";
+import { rowSource } from "./store/row-source.ts";
+import { SqliteStore } from "./store/sqlite-store.ts";
+import type { RowWrite } from "./store/store.ts";
+
+export { GrowthError };
+
+/** The rate at which one core copies and verifies a store of small rows. */
+const BYTES_PER_SECOND = 5 * 1024 * 1024;
+
+export type GrowthOptions = {
+  /** Called before any partition is created. */
+  readonly onEstimate?: (estimate: { readonly bytes: number; readonly ms: number }) => void;
+  readonly onNotice?: (message: string) => void;
+  /** Called after each step that changes the directory. */
+  readonly onStep?: (step: "opened" | "created" | "committed" | "built" | "switched" | "replaced") => void;
+};
+
+/** Returns the previous number of partitions. If that is `count`, only the remains of an interrupted growth are removed. */
+export async function growDirectory(
+  directory: string,
+  count: number,
+  options: GrowthOptions = {},
+): Promise<number> {
+  requireLayoutFile(directory);
+  const old = readLayout(directory);
+  const paths = old === undefined ? [directory] : partitionDirectories(directory, old);
+  if ([directory, ...paths].some(hasMoved))
+    throw new GrowthError(
+      `The data in ${directory} belongs to a shared log`,
+      "Move the log to a new directory with holdfast log copy, and grow that directory.",
+    );
+  if (old === undefined && !existsSync(join(directory, "log")))
+    throw new GrowthError(
+      `There is no Holdfast data in ${directory}`,
+      "Specify the server's data directory with --data.",
+    );
+  if (old?.count !== count) requireGrowth(old?.count ?? 1, count);
+  for (const path of paths) requirePartitionData(path);
+  await using locked = new AsyncDisposableStack();
+  if (old !== undefined) locked.adopt(await lockDirectory(directory), (lock) => lock.release());
+  if (readLayout(directory)?.generation !== old?.generation)
+    throw new GrowthError(`Another process has just changed ${directory}`, "Repeat the command.");
+  const generation = old?.generation ?? 0;
+  if (old?.count !== count) {
+    const bytes = paths.reduce(
+      (sum, path) => sum + (statSync(join(path, "checkpoint.db"), { throwIfNoEntry: false })?.size ?? 0),
+      0,
+    );
+    options.onEstimate?.({ bytes, ms: 1_000 * Math.ceil(count / 4 + bytes / BYTES_PER_SECOND) });
+    await using opened = new AsyncDisposableStack();
+    const sources: DataDirectory[] = [];
+    for (const path of paths) sources.push(await openOld(path, opened, options));
+    options.onStep?.("opened");
+    removeGenerations(directory, generation);
+    requireSpace(directory, bytes);
+    const layout = await build(directory, { old, sources, count }, options).catch((error: unknown) => {
+      removeGenerations(directory, generation);
+      throw error;
+    });
+    options.onStep?.("built");
+    writeLayout(directory, layout);
+    options.onStep?.("switched");
+  }
+  // With one partition, closing the old data has released the lock.
+  if (old === undefined) locked.adopt(await lockDirectory(directory), (lock) => lock.release());
+  if (existsSync(join(directory, "log"))) {
+    writePlaceholder(directory);
+    options.onStep?.("replaced");
+    for (const name of [LOG_POSITION_FILE, "running", "log"])
+      rmSync(join(directory, name), { recursive: true, force: true });
+  }
+  removeGenerations(directory, readLayout(directory)?.generation ?? generation);
+  return old?.count ?? 1;
+}
+
+/** Opening a store raises it to the current format, so released versions reject it from then on. */
+async function openOld(
+  path: string,
+  opened: AsyncDisposableStack,
+  { onNotice }: GrowthOptions,
+): Promise<DataDirectory> {
+  const data = await openDataDirectory(path, onNotice === undefined ? {} : { onWarning: onNotice });
+  opened.defer(() => data.close());
+  if (!data.wasCrash) data.noteEnd({ status: "closed" });
+  return data;
+}
+
+function removeGenerations(directory: string, kept: number): void {
+  for (const name of generationsIn(directory))
+    if (name !== generationName(kept)) rmSync(join(directory, name), { recursive: true });
+}
+
+type Growth = {
+  readonly old: StoredLayout | undefined;
+  readonly sources: readonly DataDirectory[];
+  readonly count: number;
+};
+
+async function build(
+  directory: string,
+  { old, sources, count }: Growth,
+  { onStep }: GrowthOptions,
+): Promise<StoredLayout> {
+  const generation = (old?.generation ?? 0) + 1;
+  // Fencing tokens are derived from log positions, so every new log starts above all old ones.
+  const position = Math.max(...sources.map(({ log }) => log.tail())) + 1;
+  const paths = Array.from({ length: count }, (_, partition) =>
+    partitionDirectory(directory, generation, partition),
+  );
+  await using stores = new AsyncDisposableStack();
+  const targets: NewPartition[] = [];
+  for (const dir of paths) {
+    new NodeDisk().makeDirectory(dir);
+    beginLog(join(dir, "log"), position + 1);
+    const store = stores.use(await SqliteStore.open({ dir }));
+    targets.push({
+      rows: rowSource(store),
+      commit: (writes) =>
+        store.commit(writes as Iterable<RowWrite>, position).then(() => onStep?.("committed")),
+    });
+  }
+  onStep?.("created");
+  const layout = await growPartitions(old ?? evenLayout(1), sources.map(oldPartition), targets);
+  await stores.disposeAsync();
+  const root = join(directory, generationName(generation));
+  for (const name of ["", ...readdirSync(root, { recursive: true, encoding: "utf8" })])
+    giveToOwner(join(root, name), directory);
+  for (const path of paths) syncPartition(path);
+  return { ...layout, generation };
+}
+
+function oldPartition({ store, log }: DataDirectory): OldPartition {
+  async function* records(): AsyncGenerator<LogRecord, void, undefined> {
+    for await (const { payload } of log.read(store.appliedPosition() + 1)) yield* decodeRecords(payload);
+  }
+  return { rows: rowSource(store), records: records() };
+}
