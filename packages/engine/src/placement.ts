@@ -85,9 +85,12 @@ export function placedId(layout: Layout, id: string, place: string | undefined):
 }
 
 /** Gives a new ID the partition key of another ID, so that both always belong to the same partition. */
-export function idNextTo(id: string, other: string): string {
+export function idNextTo(layout: Layout | undefined, id: string, other: string): string {
   const raw = parseInvocationId(id);
   raw?.set(parseInvocationId(other)?.subarray(0, PARTITION_KEY_BYTES) ?? []);
+  const partition = layout && partitionOfId(layout, other);
+  // This changes the key only if the other ID is an exception.
+  if (raw && layout && partition !== undefined) moveIntoPartition({ ...layout, partition }, raw);
   return raw === undefined ? id : formatInvocationId(raw);
 }
 

@@ -18,7 +18,7 @@ async function summaryOf(directory: string) {
   return [tables.invocations, tables.objects, tables.journalEntries];
 }
 
-for (const name of ["3-busy", "5"])
+for (const name of ["3-busy", "5", "6-timed"])
   test(`the golden directory ${name} grows to four partitions, whose logs continue above the old one`, async () => {
     using data = new TemporaryDirectory();
     cpSync(`${FIXTURES}data-format-${name}`, data.path, { recursive: true });

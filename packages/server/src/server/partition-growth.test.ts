@@ -81,6 +81,9 @@ it("resumes calls, queues, groups, lists and event waits after growth", { timeou
   });
   const rows = () => servers.flatMap(({ engine }) => [...engine.tables.invocations.all()]);
   await until(() => rows().every(([, { status }]) => status === "completed"));
+  const [exception] = Object.keys(readLayout(data.path).exceptions);
+  await grown.admin.invocations.restart(exception);
+  assert.equal(rows().filter(([, { source }]) => source.id === exception).length, 1);
   for (const key of KEYS)
     assert.deepEqual(
       started.filter((name) => name.startsWith(key)),

@@ -83,7 +83,7 @@ function submitCallee(
   }
   // Only the partition of the original callee knows whether that callee still exists.
   if (earlier?.callee !== undefined && fold.tables.partitions.remoteOwnerOf(earlier.callee) !== undefined)
-    id = idNextTo(id, earlier.callee);
+    id = idNextTo(fold.tables.partitions.placement, id, earlier.callee);
   const input = encodeMessage({ type: MessageType.Input, headers: callee.headers, value: callee.parameter });
   const digest = cachedDigest(callee.parameter);
   if (digest !== undefined) cacheDigest(input, digest);

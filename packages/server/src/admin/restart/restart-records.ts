@@ -77,7 +77,8 @@ function fromInput(
   { deployment, edit }: How,
 ): RestartRecord {
   const fresh = engine.invocationIdFor({ ...target, isRun: false });
-  const newId = engine.tables.partitions.placement === undefined ? fresh : idNextTo(fresh, id);
+  const { placement } = engine.tables.partitions;
+  const newId = placement === undefined ? fresh : idNextTo(placement, fresh, id);
   return {
     kind: "restart",
     id,
