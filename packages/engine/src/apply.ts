@@ -26,6 +26,7 @@ import { fireTimers } from "./records/timers-fired.ts";
 import { watchBacklog } from "./rules/backlog-drain.ts";
 import { followDeclaredSchedules } from "./rules/declared-schedules.ts";
 import type { Fold, FoldWatcher } from "./rules/fold.ts";
+import { countRunning, watchPermits } from "./rules/limit-reports.ts";
 import { budgetOf } from "./rules/slices.ts";
 import type { Tables } from "./tables/tables.ts";
 
@@ -66,6 +67,7 @@ export class Partition {
     if (record.documents !== undefined && outcome.ok && outcome.detail?.unchanged !== true)
       keepDocuments(this.tables, record.documents);
     watchBacklog(fold);
+    watchPermits(fold);
     this.tables.end();
     return { outcome, effects: fold.effects };
   }
@@ -95,6 +97,9 @@ function applyBody(fold: Fold, body: RecordBody): Outcome {
       return receive(fold, body);
     case "set-placement":
       fold.tables.partitions.setPlacement(body.placement);
+      return OK;
+    case "count-running":
+      countRunning(fold, body);
       return OK;
     case "patch-state":
       return patchState(fold, body);

@@ -50,8 +50,10 @@ export { groupKeyOf } from "./rules/call-groups.ts";
 export { isAnyWaitingForSlot, isMetered, pausesOf, slotsOf } from "./rules/limit-buckets.ts";
 export { isInBacklog, nextRetryOf, waitingForCapacity } from "./rules/backlog.ts";
 export { DEPLOYMENT_BUSY, DEPLOYMENT_UNAVAILABLE, throttleOf } from "./rules/breaker.ts";
+export { pendingCounts } from "./rules/limit-reports.ts";
+export type { CountRunningRecord } from "./permit-rows.ts";
 export { limitWaitOf, type LimitWait } from "./rules/limit-places.ts";
-export { bucketName, bucketOfRule, ruleFor, scopeBucketFor } from "./rules/limit-rules.ts";
+export { bucketName, bucketOfRule, NO_SCOPE, ruleFor, scopeBucketFor } from "./rules/limit-rules.ts";
 export { keptUnclaimedUntil } from "./rules/unclaimed-promises.ts";
 export type {
   ActionFieldTypes,

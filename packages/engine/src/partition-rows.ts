@@ -2,6 +2,7 @@
 import type { Result } from "@holdfast/protocol";
 
 import type { EventMessage } from "./event-rows.ts";
+import type { PermitGrantMessage, PermitReportMessage } from "./permit-rows.ts";
 import type { Placement } from "./placement.ts";
 import type { Inheritance, InvocationExtras, InvocationSource, Target } from "./rows.ts";
 import type { RunReport } from "./schedule-rows.ts";
@@ -130,6 +131,8 @@ export type PartitionMessage =
   | StartMessage
   | LookupMessage
   | ReplyMessage
+  | PermitReportMessage
+  | PermitGrantMessage
   | TaskMessage
   | SignalMessage
   | ConfigureMessage;

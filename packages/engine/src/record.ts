@@ -7,6 +7,7 @@ import type { EndpointManifest, InvocationAction, Message, Result } from "@holdf
 import type { NewEvent, Recipient } from "./event-rows.ts";
 import type { FoldSettings } from "./limits.ts";
 import type { ReceiveRecord, SetPlacementRecord } from "./partition-rows.ts";
+import type { CountRunningRecord } from "./permit-rows.ts";
 import type {
   CallExtras,
   RuleContent,
@@ -437,6 +438,7 @@ type OtherRecord =
   | PatchStateRecord
   | ReceiveRecord
   | SetPlacementRecord
+  | CountRunningRecord
   | MoveRecord
   | ChangeScheduleRecord
   | SchedulesDueRecord

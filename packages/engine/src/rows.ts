@@ -187,6 +187,8 @@ export type InvocationExtras = CallExtras & {
   readonly aliases?: readonly string[];
   /** Set while requests to other partitions lack a reply after completion. `first` is the lowest request number. */
   readonly unconfirmed?: { readonly count: number; readonly first: number };
+  /** The target of the calling invocation, if that is in another partition. Only SQL queries read it. */
+  readonly caller?: Pick<Target, "service" | "key" | "handler">;
 };
 
 /**
@@ -451,6 +453,8 @@ export const SLICE_KINDS = [
   "event-waiters",
   "event-starts",
   "batch",
+  "permit-report",
+  "permit-grants",
 ] as const;
 export type SliceKind = (typeof SLICE_KINDS)[number];
 

@@ -546,6 +546,7 @@ const SAMPLES: readonly Sample[] = [
     0,
   ),
   recordSample({ kind: "patch-state", ...SCOPED_KEY, expectedVersion: 3, entries: [], clearsLists: true }, 0),
+  recordSample({ kind: "count-running", service: "mail", version: 2, ids: ["inv_1"] }, 0),
   recordSample(
     { kind: "set-placement", placement: { count: 2, slots: [0, 1], pinned: ["a"], partition: 1 } },
     0,

@@ -79,6 +79,7 @@ const OTHER_CODES = {
   "emit-event": 28,
   receive: 29,
   "set-placement": 30,
+  "count-running": 31,
 } as const satisfies Readonly<Record<Exclude<RecordBody, ActionRecord>["kind"], number>>;
 
 export const KIND_CODES = {
@@ -303,6 +304,8 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
       return writeEmitEvent(writer, body);
     case "receive":
       return writeReceive(writer, body);
+    case "count-running":
+      return writer.string(JSON.stringify(body));
     case "set-placement":
       return writer.string(JSON.stringify(body.placement));
     case "restart-slice":
@@ -564,6 +567,8 @@ function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): R
       return readEmitEvent(reader);
     case "receive":
       return readReceive(reader);
+    case "count-running":
+      return reader.json() as RecordBody;
     case "set-placement":
       return { kind, placement: reader.json() as Placement };
     case "restart-slice":

@@ -16,6 +16,7 @@ import type { Fold } from "../rules/fold.ts";
 import { setHandlerBucket } from "../rules/limit-buckets.ts";
 import { bucketsBelow, byAge, idsIn, joinQueue, leaveQueue, placeOf } from "../rules/limit-queues.ts";
 import { watchDebt } from "../rules/limit-rates.ts";
+import { followSharedRules } from "../rules/limit-reports.ts";
 import { handlerBucketOf, hasBucket, topBucketOf } from "../rules/limit-rules.ts";
 import { drainLater, requestSweep } from "../rules/limit-slices.ts";
 import { recount } from "../rules/limit-sweeps.ts";
@@ -39,6 +40,8 @@ export function changeLimitRules(fold: Fold, { changes }: ChangeLimitRulesRecord
   known.version += 1;
   const rules = changes.map((change) => changeRule(known, change, fold.at));
   tables.refreshLimitRules();
+  const ofHandlers = changes.filter(({ pattern }) => pattern.startsWith(HANDLER_RULE));
+  followSharedRules(fold, new Set(ofHandlers.map(({ pattern }) => serviceOfRule(pattern))));
   if (isSmall) updateQueues(fold, changes, moved);
   else updateQueuesInSlices(fold, changes, moved);
   return { ok: true, detail: { rules: rules.filter((rule) => rule !== undefined) } };

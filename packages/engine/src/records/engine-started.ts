@@ -3,6 +3,7 @@ import { isFifthEdition, isSeventhEdition, isThirdEdition } from "../limits.ts";
 import type { EngineStartedRecord } from "../record.ts";
 import { followDeclaredSchedules } from "../rules/declared-schedules.ts";
 import type { Fold } from "../rules/fold.ts";
+import { followSharedRules } from "../rules/limit-reports.ts";
 import { reconstructReleases } from "../rules/releases.ts";
 import { limitAllUnclaimed } from "../rules/unclaimed-promises.ts";
 
@@ -15,4 +16,6 @@ export function startEngine(fold: Fold, { epoch, settings, running }: EngineStar
   if (!isThirdEdition(before) && isThirdEdition(settings)) limitAllUnclaimed(fold);
   if (!isFifthEdition(before)) followDeclaredSchedules(fold);
   reconstructReleases(fold);
+  // A partition that was built from the rows of others has rules, but no permits yet.
+  followSharedRules(fold, tables.limits.services);
 }

@@ -4,6 +4,7 @@ import { decodePartitionMessage, sentAtOf } from "../codec/partition-codec.ts";
 import type { Outcome } from "../effect.ts";
 import type { PartitionMessage, ReceiveRecord, TaskMessage } from "../partition-rows.ts";
 import type { Fold } from "../rules/fold.ts";
+import { applyGrant, applyReport } from "../rules/limit-reports.ts";
 import { removeAcknowledged } from "../rules/partition-outbox.ts";
 import { localTask } from "../rules/remote-tasks.ts";
 import { runTask, runTasks } from "../rules/run-tasks.ts";
@@ -62,6 +63,10 @@ function applyMessage(fold: Fold, from: number, message: PartitionMessage, reser
       return serveLookup(fold, from, message);
     case "reply":
       return applyReply(fold, message);
+    case "permit-report":
+      return applyReport(fold, from, message);
+    case "permit-grant":
+      return applyGrant(fold, message);
     case "task":
       return applyTask(fold, message);
     case "signal":

@@ -14,6 +14,7 @@ import type { Fold } from "../rules/fold.ts";
 import { completeOperation } from "../rules/journal.ts";
 import { dropEmptyBucket } from "../rules/limit-buckets.ts";
 import { payOff, watchDebt } from "../rules/limit-rates.ts";
+import { continueGrants, continueReport } from "../rules/limit-reports.ts";
 import { continueDrain, continueSweep } from "../rules/limit-sweeps.ts";
 import { startWaiting } from "../rules/limit-turns.ts";
 import { removeList } from "../rules/lists.ts";
@@ -38,6 +39,8 @@ const SLICES: Readonly<Record<SliceKind, (fold: Fold, subject: string) => void>>
   "event-waiters": deliverDue,
   "event-starts": continueStarts,
   batch: startBatch,
+  "permit-report": continueReport,
+  "permit-grants": continueGrants,
 };
 
 export function fireTimers(fold: Fold, keys: readonly string[]): void {

@@ -12,9 +12,14 @@ import { dropEmptyGroup, editGroup, groupKeyOf } from "./call-groups.ts";
 import { cancelCallTree } from "./cancel-tree.ts";
 import { completeInvocation } from "./completion.ts";
 import { enterStatus, setExtras, type Fold } from "./fold.ts";
+import { pausesOf } from "./limit-buckets.ts";
+import { needsPermits } from "./limit-permits.ts";
 import { startOrQueue } from "./locks.ts";
 import { droppedMessage, expiredMessage } from "./stored-messages.ts";
 import { setTimer, timeAfter } from "./timers.ts";
+
+/** The shortest time that a call waits for a permit before it expires, in ms. A free slot can be in another partition. */
+const PERMIT_WAIT_MS = 500;
 
 /** Starts a new invocation now, or sets the timer for its start. */
 export function begin(fold: Fold, row: Invocation, wanted: number): void {
@@ -68,12 +73,15 @@ export function becomeDue(fold: Fold, row: Invocation): void {
   if (expireAfterMs === undefined || !mayExpire || row.attempt > 0 || row.status === "completed") return;
   // A call that is postponed (see `postponeForStop`) or in the backlog has already passed its limits.
   if (row.status === "backing-off" || isInBacklog(row)) return;
-  if (expireAfterMs === 0) {
+  const awaitsPermit =
+    needsPermits(fold.tables, row.extras?.handlerBucket) && pausesOf(fold.tables, row.target).length === 0;
+  const waitMs = awaitsPermit ? Math.max(expireAfterMs, PERMIT_WAIT_MS) : expireAfterMs;
+  if (waitMs === 0) {
     expireWaiting(fold, row);
     return;
   }
   const timer = { kind: "expiry", id: row.id, completionId: 0 } as const;
-  setExtras(row, { expiry: setTimer(fold, timeAfter(fold, expireAfterMs), timer) });
+  setExtras(row, { expiry: setTimer(fold, timeAfter(fold, waitMs), timer) });
 }
 
 /**

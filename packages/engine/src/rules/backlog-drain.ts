@@ -13,6 +13,7 @@ import { freeCapacity, idInBacklog, joinBacklog, leaveBacklog } from "./backlog.
 import { endInterval, throttleOf } from "./breaker.ts";
 import type { Fold } from "./fold.ts";
 import { pausesOf, slotsOf } from "./limit-buckets.ts";
+import { mayExceedLimit } from "./limit-permits.ts";
 import { concurrencyIn } from "./limit-rules.ts";
 import { noteClosed, releaseSlot, startWaiting } from "./limit-turns.ts";
 import { startAttempt } from "./next-attempt.ts";
@@ -103,7 +104,8 @@ export function startFromBacklog(fold: Fold, row: Invocation, deployment?: strin
   const { tables } = fold;
   const opened: string[] = [];
   const isOverLimit = (bucket: string): boolean =>
-    (tables.buckets.get(bucket)?.running ?? 0) > concurrencyIn(tables.limitRules, bucket);
+    (tables.buckets.get(bucket)?.running ?? 0) > concurrencyIn(tables.limitRules, bucket) ||
+    mayExceedLimit(tables, bucket);
   if (row.hasSlot) noteClosed(tables, row, opened);
   leaveBacklog(fold, row);
   if (deployment !== undefined) pin(fold, row, deployment);

@@ -11,6 +11,7 @@ import type { Tables } from "../tables/tables.ts";
 import type { NewWait } from "../task-rows.ts";
 import type { Fold } from "./fold.ts";
 import { isFull, slotsOf, waitsForSlotOf } from "./limit-buckets.ts";
+import { isSlotWanted } from "./limit-permits.ts";
 import { continueLater } from "./slices.ts";
 import { findChain, needsLock, searchForward, usesHoldfastSdk, waitsFor } from "./wait-search.ts";
 
@@ -69,6 +70,9 @@ export function occupiesAwaitedSlot(
   row: Readonly<Invocation>,
   budget: SearchBudget,
 ): boolean {
+  // A chain of waits cannot be followed into other partitions, so any call may be the one that needs a shared slot.
+  if (isSlotWanted(tables, row.extras?.handlerBucket))
+    for (const { kind } of row.open.values()) if (kind === "call" || kind === "attach") return true;
   if (budget.invocations <= 0 || !slotsOf(row).some((bucket) => isFull(tables, bucket))) return false;
   const seen = new Set<string>([row.id]);
   const frontier = waitsFor(tables, row);

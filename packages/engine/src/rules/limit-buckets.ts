@@ -14,6 +14,7 @@ import { assert } from "../assert.ts";
 import type { BucketRow, Invocation, LimitRule, Places, Target } from "../rows.ts";
 import { HANDLERS_BUCKET, ROOT_BUCKET, type Tables } from "../tables/tables.ts";
 import { setExtras, type Fold } from "./fold.ts";
+import { countPermittedStart, lacksPermit, regainPermit, touchPermits, usePermit } from "./limit-permits.ts";
 import { addStart, isWithinRate, watchDebt } from "./limit-rates.ts";
 import { concurrencyIn, handlerBucketOf, rateIn, ruleFor } from "./limit-rules.ts";
 
@@ -57,7 +58,7 @@ export function isFull(tables: Tables, bucket: string): boolean {
 
 /** Returns true if this bucket allows an attempt to start. */
 export function isOpen(tables: Tables, bucket: string): boolean {
-  return !isFull(tables, bucket) && isWithinRate(tables, bucket);
+  return !isFull(tables, bucket) && isWithinRate(tables, bucket) && !lacksPermit(tables, bucket);
 }
 
 export function areOpen(tables: Tables, buckets: readonly string[]): boolean {
@@ -74,9 +75,9 @@ export function mayGoOn(tables: Tables, buckets: readonly string[]): boolean {
   );
 }
 
-/** Returns the rule that prevents starts in this bucket, or undefined if the bucket allows a start. */
+/** Returns the rule that prevents starts in this bucket, or undefined if there is none. It ignores permits. */
 export function closingRule(tables: Tables, bucket: string): LimitRule | undefined {
-  if (isOpen(tables, bucket)) return undefined;
+  if (!isFull(tables, bucket) && isWithinRate(tables, bucket)) return undefined;
   return ruleFor(tables.limitRules, bucket, isFull(tables, bucket) ? "concurrency" : "rate");
 }
 
@@ -99,8 +100,9 @@ export function isMetered(tables: Tables, target: Target): boolean {
   );
 }
 
-/** Returns true if any invocation is waiting for a slot. */
+/** Returns true if any invocation is waiting for a slot, or may be waiting in another partition. */
 export function isAnyWaitingForSlot(tables: Tables): boolean {
+  if (tables.limits.services.size > 0 && tables.partitions.placement !== undefined) return true;
   if (tables.limits.services.size > 0 && (tables.buckets.get(HANDLERS_BUCKET)?.waiting ?? 0) > 0) return true;
   if (tables.limitRules.size === 0) return false;
   return (tables.buckets.get(ROOT_BUCKET)?.waiting ?? 0) > 0;
@@ -119,12 +121,18 @@ export function waitsForSlotOf(
 
 /** Takes a slot in each bucket, regardless of its limit. */
 export function takeSlots(tables: Tables, buckets: readonly string[]): void {
-  for (const bucket of buckets) editBucket(tables, bucket).running += 1;
+  for (const bucket of buckets) {
+    editBucket(tables, bucket).running += 1;
+    usePermit(tables, bucket);
+  }
 }
 
 /** Counts the start of an attempt against the rates of its buckets. */
 export function countStart(fold: Fold, buckets: readonly string[]): void {
-  for (const bucket of buckets) addStart(fold, bucket, fold.tables.buckets.edit(bucket));
+  for (const bucket of buckets) {
+    addStart(fold, bucket, fold.tables.buckets.edit(bucket));
+    countPermittedStart(fold.tables, bucket);
+  }
 }
 
 /** Releases a slot in each bucket. */
@@ -132,6 +140,7 @@ export function returnSlots(tables: Tables, buckets: readonly string[]): void {
   for (const bucket of buckets) {
     const row = tables.buckets.edit(bucket);
     row.running -= 1;
+    regainPermit(tables, bucket);
     assert(row.running >= 0, `more attempts ended than started in the bucket ${bucket}`);
     dropEmptyBucket(tables, bucket);
   }
@@ -144,6 +153,7 @@ export function returnSlots(tables: Tables, buckets: readonly string[]): void {
 export function promiseStart(fold: Fold, buckets: readonly string[], change: 1 | -1): void {
   for (const bucket of buckets) {
     fold.tables.buckets.edit(bucket).promised += change;
+    touchPermits(fold.tables, bucket);
     watchDebt(fold, bucket);
   }
 }

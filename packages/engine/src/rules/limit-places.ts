@@ -6,9 +6,10 @@ import { RESUME_STREAK_MAX } from "../limits.ts";
 import type { BucketRow, Invocation, LimitRule } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 import { allBucketsOf, closingRule, isFull, pathTo, pausesOf } from "./limit-buckets.ts";
+import { lacksPermit, sharedRulesOf } from "./limit-permits.ts";
 import { BEGUN, idAt, linesOf, OWN_LINES, placeOf, waitsSince, type Place } from "./limit-queues.ts";
 import { timeOfStart } from "./limit-rates.ts";
-import { bucketName, HANDLER_PARTS, isOfHandlers, weightOf } from "./limit-rules.ts";
+import { bucketName, bucketOfRule, HANDLER_PARTS, isOfHandlers, weightOf } from "./limit-rules.ts";
 
 export type LimitWait = {
   readonly rule: LimitRule;
@@ -28,6 +29,8 @@ export type LimitWait = {
    * pause.
    */
   readonly startAt: number | undefined;
+  /** Set if the invocation is waiting for a permit: the rules that it shares with other partitions. Any of them can be the cause. */
+  readonly shared?: readonly LimitRule[];
 };
 
 /**
@@ -53,7 +56,8 @@ export function limitWaitOf(tables: Tables, row: Readonly<Invocation>, now: numb
   });
   const closed = waits.filter(({ rule }) => rule !== undefined && (pause === undefined || rule === pause));
   const [wait] = closed.toSorted((a, b) => (b.startAt ?? 0) - (a.startAt ?? 0));
-  if (wait?.rule === undefined) return undefined;
+  const permitWait = pause === undefined ? permitWaitOf(tables, row, places, wait?.bucket) : undefined;
+  if (permitWait !== undefined || wait?.rule === undefined) return permitWait;
   const startAt = Math.max(...waits.map((each) => each.startAt ?? 0));
   return {
     rule: wait.rule,
@@ -63,6 +67,31 @@ export function limitWaitOf(tables: Tables, row: Readonly<Invocation>, now: numb
     place: wait.place,
     isExact: wait.isExact,
     startAt: pause !== undefined || startAt <= now ? undefined : startAt,
+  };
+}
+
+/** `closed` is the bucket that this partition's own use has closed, if any. */
+function permitWaitOf(
+  tables: Tables,
+  { extras }: Readonly<Invocation>,
+  places: ReadonlyMap<string, Position>,
+  closed: string | undefined,
+): LimitWait | undefined {
+  const bucket = extras?.handlerBucket ?? "";
+  if (closed === undefined ? !lacksPermit(tables, bucket) : !isOfHandlers(closed)) return undefined;
+  const shared = sharedRulesOf(tables, bucket);
+  const [rule] = shared;
+  const position = rule && places.get(bucketOfRule(rule.pattern));
+  if (rule === undefined || position === undefined) return undefined;
+  const full = closed !== undefined && isFull(tables, closed);
+  return {
+    rule,
+    shared,
+    bucket: closed ?? bucket,
+    scope: undefined,
+    isFull: full,
+    ...position,
+    startAt: undefined,
   };
 }
 

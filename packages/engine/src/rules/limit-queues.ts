@@ -22,6 +22,7 @@ import { nextOccupied } from "../tables/inbox-gaps.ts";
 import { bucketInbox, inboxKey, type Tables } from "../tables/tables.ts";
 import { setExtras } from "./fold.ts";
 import { dropEmptyBucket, editBucket, isOpen, noPlaces, pathTo, scopeBucketOf } from "./limit-buckets.ts";
+import { touchPermits } from "./limit-permits.ts";
 import { NO_SCOPE, weightOf } from "./limit-rules.ts";
 
 /** The entry in `turns` that represents the bucket's own lines. */
@@ -115,6 +116,7 @@ function update(tables: Tables, lowest: string, waiting: number, served?: Readon
   for (const bucket of pathTo(lowest).reverse()) {
     const row = editBucket(tables, bucket);
     row.waiting += waiting;
+    touchPermits(tables, bucket);
     if (!waits || isTurnOver) row.turns.delete(turn);
     if (waits) row.turns.add(turn);
     waits = row.turns.size > 0 && !row.isParked;

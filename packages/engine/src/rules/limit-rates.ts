@@ -41,11 +41,16 @@ function amountOf(debt: Debt | undefined, { burst, periodMs }: Rate): number {
 }
 
 /** Returns the debt at a later time, with a lower bound of `least`. */
-function paidOff(debt: Debt | undefined, rate: Rate, at: number, least = 0): number {
+export function paidOff(debt: Debt | undefined, rate: Rate, at: number, least = 0): number {
   const amount = amountOf(debt, rate);
   return debt === undefined || debt.at === at
     ? amount
     : Math.max(least, amount - (at - debt.at) * rate.limit);
+}
+
+/** Returns how far the debt can fall below zero while a start is late. It is less than one start. */
+export function lateCredit({ periodMs, limit }: Rate): number {
+  return Math.min(periodMs - 1, LATE_MS_MAX * limit);
 }
 
 /** Counts a start. */
@@ -67,8 +72,7 @@ export function payOff(fold: Fold, bucket: string): void {
   // Keep the debt even if the rate rule no longer applies. Otherwise, briefly pausing and resuming would allow a second
   // burst.
   const rate = rateIn(fold.tables.limitRules, bucket) ?? row.debt.rate;
-  const credit = Math.min(rate.periodMs - 1, LATE_MS_MAX * rate.limit);
-  row.debt = { amount: paidOff(row.debt, rate, fold.at, 0 - credit), at: fold.at, rate };
+  row.debt = { amount: paidOff(row.debt, rate, fold.at, 0 - lateCredit(rate)), at: fold.at, rate };
 }
 
 /**

@@ -26,6 +26,7 @@ import {
   slotsOf,
   takeSlots,
 } from "./limit-buckets.ts";
+import { needsPermitToRetry } from "./limit-permits.ts";
 import {
   endClaim,
   joinQueue,
@@ -58,6 +59,9 @@ export function passLimits(fold: Fold, row: Invocation): void {
   const handlerBucket = handlerBucketOf(tables, row.target);
   const buckets = allBucketsOf(row.target, handlerBucket);
   if (row.hasSlot && (row.extras?.handlerBucket !== handlerBucket || !mayGoOn(tables, buckets)))
+    releaseSlot(fold, row);
+  // An invocation from the backlog has a reserved start.
+  if (row.hasSlot && fold.dequeued !== row.id && needsPermitToRetry(tables, handlerBucket))
     releaseSlot(fold, row);
   if (fold.dequeued === row.id && row.attempt === 0 && !row.hasSlot) setExtras(row, { isReturned: true });
   const queueing = row.hasSlot ? handlerBucket : queueingBucketOf(tables, row, handlerBucket);

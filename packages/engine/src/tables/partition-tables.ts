@@ -2,6 +2,7 @@
 import { must } from "../assert.ts";
 import { jsonCodec } from "../codec/event-codec.ts";
 import type { LinkRow, PlacementRow } from "../partition-rows.ts";
+import type { LedgerRow, PermitsRow } from "../permit-rows.ts";
 import { COORDINATOR, partitionOfId, partitionOfPlace, type Placement } from "../placement.ts";
 import { metaTable, type RowSource, type Table } from "./table.ts";
 
@@ -16,6 +17,14 @@ export function aliasKey(id: string): string {
   return `partitions/aliases/${id}`;
 }
 
+function permitsKey(service: string): string {
+  return `partitions/permits/${service}`;
+}
+
+function ledgerKey(service: string): string {
+  return `partitions/ledgers/${service}`;
+}
+
 function linkKey(partition: number): string {
   return `partitions/links/${partition}`;
 }
@@ -25,6 +34,10 @@ export class PartitionTables {
   readonly messages: Table<Uint8Array>;
   /** The in-flight invocation that a call joined, by the ID that its sender chose. See `rules/remote-tasks.ts`. */
   readonly aliases: Table<string>;
+  /** The buckets with permits that the current record has changed. The set is empty between records. */
+  readonly touchedBuckets = new Set<string>();
+  readonly #permits: Table<PermitsRow>;
+  readonly #ledgers: Table<LedgerRow>;
   readonly #links: Table<LinkRow>;
   readonly #placements: Table<PlacementRow>;
   /** The only row of `#placements`, which is pinned in memory. */
@@ -33,13 +46,22 @@ export class PartitionTables {
   constructor(source: RowSource) {
     this.messages = metaTable(source, { encode: (bytes) => bytes, decode: (bytes) => bytes });
     this.aliases = metaTable(source, jsonCodec("An alias"));
+    this.#permits = metaTable(source, jsonCodec("The permits of a service"), () => true);
+    this.#ledgers = metaTable(source, jsonCodec("The ledger of a service"), () => true);
     this.#links = metaTable(source, jsonCodec("A link between partitions"), () => true);
     this.#placements = metaTable(source, jsonCodec("The placement"), () => true);
     this.#row = this.#placements.get(PLACEMENT_KEY);
   }
 
   get tables(): ReadonlyArray<Table<never>> {
-    return [this.messages, this.aliases, this.#links, this.#placements] as unknown as Array<Table<never>>;
+    return [
+      this.messages,
+      this.aliases,
+      this.#permits,
+      this.#ledgers,
+      this.#links,
+      this.#placements,
+    ] as unknown as Array<Table<never>>;
   }
 
   /** Undefined if the engine is the only partition. */
@@ -84,6 +106,30 @@ export class PartitionTables {
     if (placement === undefined || place === undefined) return undefined;
     const owner = partitionOfPlace(placement, place);
     return owner === placement.partition ? undefined : owner;
+  }
+
+  permits(service: string): Readonly<PermitsRow> | undefined {
+    return this.#permits.get(permitsKey(service));
+  }
+
+  editPermits(service: string): PermitsRow {
+    return this.#permits.edit(permitsKey(service));
+  }
+
+  ledger(service: string): Readonly<LedgerRow> | undefined {
+    return this.#ledgers.get(ledgerKey(service));
+  }
+
+  editLedger(service: string): LedgerRow {
+    return this.#ledgers.edit(ledgerKey(service));
+  }
+
+  /** Replaces or removes both rows of a service. */
+  setPermits(service: string, permits: PermitsRow | undefined, ledger: LedgerRow | undefined): void {
+    this.#permits.delete(permitsKey(service));
+    this.#ledgers.delete(ledgerKey(service));
+    if (permits !== undefined) this.#permits.insert(permitsKey(service), permits);
+    if (ledger !== undefined) this.#ledgers.insert(ledgerKey(service), ledger);
   }
 
   link(partition: number): Readonly<LinkRow> {

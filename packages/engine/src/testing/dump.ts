@@ -54,11 +54,18 @@ export function dumpTables(tables: Tables): Dump {
   return dump;
 }
 
-function partitionRows({ partitions }: Tables): Array<readonly [string, object]> {
+function partitionRows({ partitions, limits }: Tables): Array<readonly [string, object]> {
   const { placement, configVersion } = partitions;
   if (placement === undefined) return [];
   return [
     ["placement", { text: JSON.stringify(placement), configVersion }],
+    ...[...limits.services].map(
+      (service) =>
+        [
+          `permits ${service}`,
+          { text: JSON.stringify([partitions.permits(service), partitions.ledger(service)]) },
+        ] as const,
+    ),
     ...partitions.others.map((other) => [`link ${other}`, partitions.link(other)] as const),
     ...rowsUnder(partitions.messages, "partitions/outbox/").map(
       ([key, bytes]) => [key, { bytes: bytes.join() }] as const,

@@ -17,6 +17,7 @@ import {
   type Layout,
 } from "../placement.ts";
 import type { Invocation } from "../rows.ts";
+import { pendingCounts } from "../rules/limit-reports.ts";
 import type { Attempt } from "./attempt.ts";
 import { parseAddress, type Address } from "./handlers.ts";
 import { World, type InvokeOptions, type RegisterOptions, type WorldOptions } from "./world.ts";
@@ -118,6 +119,7 @@ export class Partitions {
   settle(): void {
     for (let round = 0; ; round++) {
       assert(round < 1_000, "the partitions keep sending messages");
+      for (const world of this.worlds) for (const record of pendingCounts(world.tables)) world.must(record);
       for (const world of this.worlds) world.finishSlices();
       if (this.undelivered === 0) return;
       for (const [from, { tables }] of this.worlds.entries())

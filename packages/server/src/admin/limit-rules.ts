@@ -7,6 +7,7 @@ import { setImmediate } from "node:timers/promises";
 
 import {
   HANDLERS_BUCKET,
+  NO_SCOPE,
   ROOT_BUCKET,
   ruleFor,
   scopeBucketFor,
@@ -37,24 +38,34 @@ import {
   resumeRule,
 } from "../engine/limit-rule-changes.ts";
 import { mismatchOf, newRuleWarning, unmatchedRuleWarning } from "../engine/limit-rule-warning.ts";
+import type { Procedure } from "../engine/partition-calls.ts";
 import { boolean, count, invalid, readFields, required, text, type Field } from "../http/json-request.ts";
 import { findHandler, findService } from "../ingress/addressing.ts";
 import { jsonOf, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
+import { gather } from "./partitions/gather.ts";
 
 const PAUSES_SHOWN = 20;
 const VERSION_MAX = Number.MAX_SAFE_INTEGER;
 /** The number of buckets examined per event-loop tick. */
 const BUCKETS_PER_TURN = 10_000;
 
-type Use = { lanes: number; running: number; waiting: number };
+/** `lanes` excludes the calls without a scope, which count as one scope however many partitions have them. */
+type Use = { lanes: number; running: number; waiting: number; hasUnscoped?: boolean };
+
+export const RULE_USES: Procedure<undefined, ReadonlyMap<string, Use>> = { name: "rule-uses" };
 
 export async function listLimitRules(exchange: AdminExchange): Promise<AdminAnswer> {
   readQuery(exchange);
-  const { tables } = exchange.engine;
-  const uses = await usesOf(tables);
+  const { tables, partitions } = exchange.engine;
+  const all =
+    partitions === undefined ? [await usesOf(tables)] : await gather(partitions, RULE_USES, undefined);
   const rules = [...tables.limitRules.values()].toSorted((a, b) => (a.pattern < b.pattern ? -1 : 1));
   const items = rules.map((rule): LimitRuleUse => {
-    const use = uses.get(rule.pattern) ?? { lanes: 0, running: 0, waiting: 0 };
+    const parts = all.flatMap((uses) => uses.get(rule.pattern) ?? []);
+    const sum = (name: "lanes" | "running" | "waiting") =>
+      parts.reduce((total, part) => total + part[name], 0);
+    const lanes = sum("lanes") + (parts.some(({ hasUnscoped }) => hasUnscoped) ? 1 : 0);
+    const use = { lanes, running: sum("running"), waiting: sum("waiting") };
     return { ...ruleInfo(rule, unmatchedRuleWarning(tables, rule.pattern)), ...use };
   });
   return { body: { items } };
@@ -193,7 +204,7 @@ function ruleInfo(rule: LimitRule, warning?: string): LimitRuleInfo {
 }
 
 /** Counts the running and waiting invocations in the buckets that each rule applies to, by pattern. */
-async function usesOf(tables: Tables): Promise<ReadonlyMap<string, Use>> {
+export async function usesOf(tables: Tables): Promise<ReadonlyMap<string, Use>> {
   const uses = new Map<string, Use>();
   if (tables.limitRules.size === 0) return uses;
   for (const top of [ROOT_BUCKET, HANDLERS_BUCKET]) {
@@ -217,7 +228,9 @@ function addUse(uses: Map<string, Use>, tables: Tables, bucket: string, row: Rea
     if (rule === undefined || row.running + row.waiting === 0) continue;
     const use = uses.get(rule.pattern) ?? { lanes: 0, running: 0, waiting: 0 };
     const isOfHandler = rule.pattern.startsWith(HANDLER_RULE);
-    use.lanes += parked !== undefined ? 0 : isOfHandler ? scopesIn(tables, bucket, row) : 1;
+    const scopes = isOfHandler ? scopesIn(tables, bucket, row) : undefined;
+    if (scopes?.delete(NO_SCOPE) === true) use.hasUnscoped = true;
+    use.lanes += parked === undefined ? (scopes?.size ?? 1) : 0;
     use.running += row.running;
     use.waiting += parked === undefined ? row.waiting : row.waiting - 1;
     uses.set(rule.pattern, use);
@@ -225,13 +238,13 @@ function addUse(uses: Map<string, Use>, tables: Tables, bucket: string, row: Rea
 }
 
 /**
- * Returns the number of scopes that are scheduled round-robin in a handler's bucket, or in the buckets of a service's
+ * Returns the scopes that are scheduled round-robin in a handler's bucket, or in the buckets of a service's
  * handlers.
  */
-function scopesIn(tables: Tables, bucket: string, { turns }: Readonly<BucketRow>): number {
+function scopesIn(tables: Tables, bucket: string, { turns }: Readonly<BucketRow>): Set<string> {
   const isOfService = bucket.lastIndexOf("/") === HANDLERS_BUCKET.length;
   const scopes = isOfService
     ? [...turns].flatMap((handler) => [...(tables.buckets.get(`${bucket}/${handler}`)?.turns ?? [])])
     : [...turns];
-  return new Set(scopes.filter((scope) => scope !== "")).size;
+  return new Set(scopes.filter((scope) => scope !== ""));
 }

@@ -13,7 +13,9 @@ import {
   type QueryParameter,
 } from "../query/query-task.ts";
 import { STATEMENT_LENGTH_MAX } from "../query/statement.ts";
+import type { AdminSettings } from "./admin-settings.ts";
 import { exactJsonOf, readQuery, type AdminExchange } from "./exchange.ts";
+import { rowsOfOthers, type RowsRequest } from "./partitions/query-rows.ts";
 import { seesPayloads } from "./payloads.ts";
 
 const JSON_TYPE = "application/json";
@@ -34,23 +36,49 @@ export async function answerQuery(exchange: AdminExchange): Promise<undefined> {
   const parameters = given.parameters ?? [];
   // Check the size before the query is queued, because it takes up memory while it waits.
   checkLength(sql, parameters);
-  const { queries } = settings;
-  const path = engine.store.filePath;
-  if (queries === undefined || path === undefined) {
-    throw new HoldfastError("query-unavailable", { reason: "this engine keeps its data in memory only" });
-  }
+  const { queries, path, freshen } = requireQueries(engine, settings);
   const gone = new AbortController();
   res.on("close", () => gone.abort());
   const format = formatOf(exchange.req.headers.accept);
-  const task = { path, sql, parameters, format, hidesPayloads: !seesPayloads(exchange.operator) };
+  const request = { sql, parameters, hidesPayloads: !seesPayloads(exchange.operator) };
+  const { partitions } = engine;
+  const collect =
+    partitions &&
+    (async () => ({
+      count: partitions.placement.count,
+      rows: await rowsOfOthers(partitions, request, queries.limits.timeMs),
+    }));
   try {
-    const freshen = (): Promise<void> => freshStore(engine, queries.limits.timeMs);
-    const { chunks } = await queries.run(task, gone.signal, freshen);
+    const { chunks } = await queries.run({ ...request, path, format }, gone.signal, freshen, collect);
     sendBytes(res, 200, CONTENT_TYPES[format], chunks);
   } catch (error) {
     if (gone.signal.aborted) return;
     throw error instanceof QueryRefusal ? refusalError(error.failure) : error;
   }
+}
+
+/** Returns this partition's rows for a query that another partition runs. */
+export async function exportQueryRows(
+  engine: EngineAccess,
+  settings: AdminSettings,
+  request: RowsRequest,
+): Promise<readonly Uint8Array[]> {
+  const { queries, path, freshen } = requireQueries(engine, settings);
+  const partitions = { count: engine.partitions?.placement.count ?? 1 };
+  try {
+    const task = { ...request, path, format: "table", partitions } as const;
+    return (await queries.run(task, new AbortController().signal, freshen)).chunks;
+  } catch (error) {
+    throw error instanceof QueryRefusal ? refusalError(error.failure) : error;
+  }
+}
+
+function requireQueries(engine: EngineAccess, { queries }: AdminSettings) {
+  const path = engine.store.filePath;
+  if (queries === undefined || path === undefined) {
+    throw new HoldfastError("query-unavailable", { reason: "this engine keeps its data in memory only" });
+  }
+  return { queries, path, freshen: (): Promise<void> => freshStore(engine, queries.limits.timeMs) };
 }
 
 /** Brings the store up to date, so that the query sees everything accepted before it. */
@@ -98,6 +126,17 @@ function refusalError(failure: QueryFailure): HoldfastError {
     case "limit": {
       const { what, name, limit } = failure;
       return new HoldfastError("query-limit-exceeded", { what, name, limit });
+    }
+    case "export": {
+      const { view, limit } = failure;
+      const message = `The rows that the query needs from one partition exceed ${limit} bytes in the view ${view}`;
+      const hint =
+        "Select fewer columns, or add a condition on that view's own columns. Alternatively, raise query.memoryBytesMax.";
+      return new HoldfastError(
+        "query-limit-exceeded",
+        { what: view, name: "query.memoryBytesMax", limit },
+        { message, hint },
+      );
     }
     case "failed":
       return new HoldfastError("query-failed", { reason: failure.message.split("\n")[0] });

@@ -6,6 +6,7 @@ import {
   limitWaitOf,
   throttleOf,
   type Invocation,
+  type LimitRule,
   type LimitWait,
   type Tables,
 } from "@holdfast/engine";
@@ -35,10 +36,21 @@ export function limitWaitText(tables: Tables, row: Readonly<Invocation>, now: nu
   if (isInBacklog(row)) return backlogWaitText(tables, row);
   const wait = limitWaitOf(tables, row, now);
   if (wait === undefined) return outsideOfQueues(tables, row);
-  const { rule, scope, startAt } = wait;
+  const { rule, scope, startAt, shared } = wait;
+  const isPartial = scope === undefined && tables.partitions.placement !== undefined;
+  const queue = `${wait.isExact ? "" : "about "}${ordinal(wait.place)} in ${isPartial ? "this partition's" : "the"} queue`;
+  if (shared !== undefined) {
+    const rules = shared
+      .map((each) => `rule \`${shownPattern(each.pattern)}\` (${limitsOf(each)})`)
+      .join(" and ");
+    return {
+      detail: `capacity under ${rules}, which all partitions share`,
+      sentence: `${queue} of ${rules}, which all partitions share`,
+    };
+  }
   const name = shownPattern(rule.pattern);
   const within = scope === undefined || scope === name ? "" : ` for ${scope}`;
-  const place = `${wait.isExact ? "" : "about "}${ordinal(wait.place)} in the queue of rule \`${name}\`${within}`;
+  const place = `${queue} of rule \`${name}\`${within}`;
   const because = rule.description === "" ? "" : `: ${rule.description.replaceAll(/\s+/g, " ")}`;
   if (rule.concurrency === 0)
     return {
@@ -66,6 +78,11 @@ function backlogWaitText(tables: Tables, { deployment = "" }: Readonly<Invocatio
       ? `server capacity (session.attemptsMax is ${tables.settings.attemptsMax})`
       : `its deployment to accept more attempts (last error: ${shortText(throttle.message.replaceAll(/\s+/g, " "), ERROR_LENGTH_MAX)})`;
   return { detail, sentence: `waiting for ${detail}` };
+}
+
+function limitsOf({ concurrency, rate }: LimitRule): string {
+  const limits = [concurrency === undefined ? undefined : `${concurrency} at a time`, rate && rateText(rate)];
+  return limits.filter((limit) => limit !== undefined).join(", ");
 }
 
 function allowedBy({ rule: { concurrency, rate }, isFull }: LimitWait): string {

@@ -11,6 +11,7 @@ import {
   COORDINATOR,
   decodePartitionMessage,
   sentAtOf,
+  type CountRunningRecord,
   type Outcome,
   type ReceivedMessage,
   type ReceiveRecord,
@@ -19,6 +20,7 @@ import {
 } from "@holdfast/engine";
 
 import type { Clock } from "../base/clock.ts";
+import { RunningCounts } from "./running-counts.ts";
 
 /** The limits of one batch, and therefore of one record. A batch has at least one message, whatever its size. */
 const BATCH_MESSAGES_MAX = 200;
@@ -54,7 +56,7 @@ export type LinkDeps = {
   readonly tables: Tables;
   readonly clock: Clock;
   /** Throws if the partition currently accepts no records. */
-  readonly submit: (record: ReceiveRecord, done: (outcome: Outcome) => void) => void;
+  readonly submit: (record: ReceiveRecord | CountRunningRecord, done: (outcome: Outcome) => void) => void;
   /** Also confirms that this process is still the leader. */
   readonly whenDurable: (tell: () => void, refuse: () => void) => void;
   /** Prepares a message for its record. */
@@ -64,6 +66,7 @@ export type LinkDeps = {
 export class PartitionLinks {
   readonly #deps: LinkDeps;
   readonly #outboxes = new Map<number, Outbox>();
+  readonly #counts: RunningCounts;
   #stopRemoving: (() => void) | undefined;
   #isClosed = false;
   /** While this is set, no `receive` record is proposed. See `backup/partition-backup.ts`. */
@@ -72,6 +75,7 @@ export class PartitionLinks {
   /** Create it while everything in the tables is in the log, and open connections only once the engine has started. */
   constructor(deps: LinkDeps) {
     this.#deps = deps;
+    this.#counts = new RunningCounts(deps);
     for (const to of deps.tables.partitions.others) this.#outboxes.set(to, new Outbox(deps, to));
   }
 
@@ -79,12 +83,14 @@ export class PartitionLinks {
   send(effects: readonly SendMessagesEffect[]): void {
     for (const { to, tail } of effects) this.#outbox(to).durableTail = tail;
     for (const outbox of this.#outboxes.values()) outbox.flush();
+    this.#counts.check();
   }
 
   /** Starts to send an outbox over a new connection, which replaces any earlier one. */
   openOutgoing(to: number, channel: Channel<MessageBatch>): Endpoint<Progress> {
     const outbox = this.#outbox(to);
     outbox.connect(channel);
+    this.#counts.check();
     return {
       receive: (progress) => {
         outbox.acknowledge(channel, progress);
@@ -96,7 +102,14 @@ export class PartitionLinks {
 
   openIncoming(from: number, channel: Channel<Progress>): Endpoint<MessageBatch> {
     const outbox = this.#outbox(from);
-    return new Inbox(this.#deps, from, channel, () => (this.isPostponing ? undefined : outbox.removable));
+    const submit: LinkDeps["submit"] = (record, done) =>
+      this.#deps.submit(record, (outcome) => {
+        done(outcome);
+        this.#counts.check();
+      });
+    return new Inbox({ ...this.#deps, submit }, from, channel, () =>
+      this.isPostponing ? undefined : outbox.removable,
+    );
   }
 
   /** Resolves when every other partition has applied the messages that are now in its outbox, or after `ms`, with those that have not. */
@@ -122,6 +135,7 @@ export class PartitionLinks {
 
   close(): void {
     this.#isClosed = true;
+    this.#counts.close();
     this.#stopRemoving?.();
   }
 

@@ -7,7 +7,7 @@ import { HoldfastError } from "@holdfast/protocol";
 
 import { QueryProcess } from "./query-process-handle.ts";
 import { queryProgram, type QueryProgram } from "./query-program.ts";
-import { QueryRefusal, type QueryLimits, type QueryTask } from "./query-task.ts";
+import { QueryRefusal, type PartitionsTask, type QueryLimits, type QueryTask } from "./query-task.ts";
 
 /** How long an idle process is kept. Starting a process takes about 100 ms. */
 const IDLE_MS = 30_000;
@@ -52,19 +52,24 @@ export class QueryHost {
    *
    * `freshen` brings the store up to date. It is called when the query leaves the queue, so queued queries cost nothing and
    * see the latest data. If `freshen` fails, all queued queries are rejected with the same error, because their calls would
-   * fail too.
+   * fail too. `collect` runs at the same time, so that only running queries hold the rows of other partitions.
    */
   async run(
     task: Omit<QueryTask, "limits">,
     signal: AbortSignal,
     freshen: () => Promise<void>,
+    collect?: () => Promise<PartitionsTask>,
   ): Promise<QueryAnswer> {
     await this.#turn(signal);
     try {
       signal.throwIfAborted();
-      await this.#freshen(freshen, signal);
+      const [, partitions] = await Promise.all([this.#freshen(freshen, signal), collect?.()]);
+      signal.throwIfAborted();
       if (this.#isClosed) throw new HoldfastError("shutting-down");
-      return await this.#run({ ...task, limits: this.limits }, signal);
+      return await this.#run(
+        { ...task, ...(partitions === undefined ? {} : { partitions }), limits: this.limits },
+        signal,
+      );
     } finally {
       this.#running -= 1;
       this.#turns.shift()?.take();

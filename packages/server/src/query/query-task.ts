@@ -15,6 +15,12 @@ export type QueryLimits = {
   readonly memoryBytesMax: number;
 };
 
+export type PartitionsTask = {
+  readonly count: number;
+  /** The chunks that the other partitions have exported. Without them, the task exports this partition's rows. */
+  readonly rows?: readonly Uint8Array[];
+};
+
 export type QueryTask = {
   /** The path of the store file. */
   readonly path: string;
@@ -24,11 +30,13 @@ export type QueryTask = {
   /** If true, payload columns are NULL, including in conditions. */
   readonly hidesPayloads: boolean;
   readonly limits: QueryLimits;
+  /** Set if there are several partitions. */
+  readonly partitions?: PartitionsTask;
 };
 
 /**
  * The reason that a query did not succeed: the statement is invalid ("invalid"), it exceeded the limit in the setting `name`
- * ("limit"), or a server or store error occurred ("failed").
+ * ("limit"), it needs too many rows from one partition ("export"), or a server or store error occurred ("failed").
  */
 export type QueryFailure =
   | { readonly kind: "invalid"; readonly reason: string; readonly hint?: string }
@@ -38,6 +46,7 @@ export type QueryFailure =
       readonly name: QueryLimitName;
       readonly limit: number;
     }
+  | { readonly kind: "export"; readonly view: string; readonly limit: number }
   | { readonly kind: "failed"; readonly message: string };
 
 export type QueryLimitName =

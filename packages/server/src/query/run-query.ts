@@ -5,6 +5,7 @@ import type { StatementSync } from "node:sqlite";
 import { batchMessage, endOfStream, schemaMessage } from "./arrow/arrow-stream.ts";
 import { conditionNames } from "./boolean-columns.ts";
 import type { Cell } from "./cell.ts";
+import { exportRows, importRows } from "./exported-rows.ts";
 import { jsonLists, jsonObjects } from "./json-answer.ts";
 import { QueryRefusal, type QueryLimits, type QueryTask } from "./query-task.ts";
 import { resultColumns, type ResultColumn } from "./result-column.ts";
@@ -37,8 +38,17 @@ export function runQuery(task: QueryTask, send: (bytes: Uint8Array) => void): nu
     hidesPayloads: task.hidesPayloads,
   });
   try {
-    const statement = snapshot.prepare(sql);
+    let statement = snapshot.prepare(sql);
     requireParameters(task.sql, task.parameters.length);
+    const { partitions } = task;
+    if (partitions !== undefined) {
+      if (partitions.rows === undefined) {
+        exportRows(snapshot, sql, { ...task, partitions }, send);
+        return 0;
+      }
+      importRows(snapshot, sql, { ...task, partitions });
+      statement = snapshot.prepare(sql);
+    }
     const names = statement.columns().map(({ name }) => withoutInsertions(name));
     const rows = collect(statement, task);
     const bounded = boundedSend(send, task.limits);

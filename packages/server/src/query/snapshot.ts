@@ -13,14 +13,14 @@ import { decodeInvocation, Tables, type Invocation } from "@holdfast/engine";
 import { StoreRows } from "@holdfast/storage/internals";
 
 import { callerIn } from "./caller-sql.ts";
-import { cellOf } from "./cell.ts";
+import { cellOf, type Cell } from "./cell.ts";
 import { JournalReader, type ReadJournal } from "./journal-reader.ts";
 import { QueryAuthorizer } from "./query-authorizer.ts";
 import type { SnapshotRows } from "./snapshot-rows.ts";
 import { defineHelpers } from "./sql-functions.ts";
 import { STATEMENT_LENGTH_MAX } from "./statement.ts";
 import { defineTimeFunctions } from "./time-comparisons.ts";
-import { createViews, privatePrefix, viewFunctions, type Searched } from "./view-sql.ts";
+import { CALLER_COLUMN, createViews, privatePrefix, viewFunctions, type Searched } from "./view-sql.ts";
 import { numbersBelow } from "./views/journal-views.ts";
 import { isExclusive } from "./views/lock-views.ts";
 import { addressOf, namesOf } from "./views/object-views.ts";
@@ -60,6 +60,7 @@ export class Snapshot implements SnapshotRows {
   readonly #invocations = new Map<number, Invocation>();
   readonly #journals: JournalReader;
   readonly #authorizer: QueryAuthorizer;
+  readonly #prefix = privatePrefix();
   #invocationBytes = 0;
 
   static open(path: string, options: SnapshotOptions): Snapshot {
@@ -77,7 +78,7 @@ export class Snapshot implements SnapshotRows {
     this.#database = database;
     // Keep temporary data in memory, where the process's limit applies. The disk is reserved for the engine.
     database.exec("PRAGMA temp_store = MEMORY; PRAGMA cache_size = -16000");
-    const prefix = privatePrefix();
+    const prefix = this.#prefix;
     const authorizer = new QueryAuthorizer(database, prefix);
     this.#authorizer = authorizer;
     defineHelpers(database);
@@ -100,6 +101,33 @@ export class Snapshot implements SnapshotRows {
 
   prepare(sql: string): StatementSync {
     return this.#authorizer.prepare(sql);
+  }
+
+  /**
+   * Replaces a view with an empty table that has some of its columns, and returns a function that adds rows. Without
+   * `columns`, it only removes the view.
+   */
+  replaceView(name: string, columns: readonly string[] | undefined) {
+    const database = this.#database;
+    const authorizer = this.#authorizer;
+    authorizer.trusted(() => database.exec(`DROP VIEW temp."${name}"`));
+    if (columns === undefined) return undefined;
+    const [view, table] = [`${this.#prefix}${name}`, `${this.#prefix}all_${name}`];
+    const list = columns.length === 0 ? [`NULL AS "${table}"`] : columns.map((column) => `"${column}"`);
+    const insert = authorizer.trusted(() => {
+      // Derive the table from the view, so that its columns convert values in the same way in comparisons.
+      database.exec(`CREATE TEMP TABLE "${table}" AS SELECT ${list.join(", ")} FROM "${view}" LIMIT 0;
+        DROP VIEW temp."${view}";
+        CREATE TEMP VIEW "${view}" AS SELECT * FROM "${table}";
+        CREATE TEMP VIEW "${name}" AS SELECT * FROM "${view}"`);
+      for (const column of columns.filter((each) => each === "id" || each === CALLER_COLUMN))
+        database.exec(`CREATE INDEX temp."${table}_${column}" ON "${table}" (${column})`);
+      return database.prepare(`INSERT INTO "${table}" VALUES (${list.map(() => "?").join(", ")})`);
+    });
+    return (rows: ReadonlyArray<readonly Cell[]>): void =>
+      authorizer.trusted(() => {
+        for (const row of rows) insert.run(...row);
+      });
   }
 
   invocation(number: number): Invocation {

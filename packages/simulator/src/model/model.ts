@@ -104,6 +104,7 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
       return emit(state, body.event, body.recipients);
     case "receive":
     case "set-placement":
+    case "count-running":
       throw new Error("The model covers only one partition");
     case "restart-slice":
       throw new Error("The model covers only restarts that fit into one slice");

@@ -38,7 +38,10 @@ export function sendRequest(
   // The call is open from now on, so that a stop reaches the callee. The stop follows the request through the same outbox.
   if (command.resultId !== undefined) openOperation(row, command.resultId, { kind: "call", ...operation });
   forwardStopsOf(fold, message.id);
-  sendMessage(fold, to, { ...message, requester: { ...command, id: row.id, request } });
+  const { service, key, handler } = row.target;
+  const extras =
+    message.kind === "invoke" ? { extras: { ...message.extras, caller: { service, key, handler } } } : {};
+  sendMessage(fold, to, { ...message, ...extras, requester: { ...command, id: row.id, request } });
 }
 
 /** Makes a restart wait for the callee of a kept call. Returns false if the callee belongs to this partition. */

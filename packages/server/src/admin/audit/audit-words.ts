@@ -91,6 +91,7 @@ export function entryTextOf(tables: Tables, body: RecordBody): AuditEntryText | 
     case "keep-documents":
     case "receive":
     case "set-placement":
+    case "count-running":
       return undefined;
     default:
       return ofAction(tables, body);

@@ -110,15 +110,15 @@ const ROUTINGS: Readonly<Record<string, Routing>> = {
   "GET /history": "unavailable",
 
   // Limit rules
-  "GET /limits/rules": "unavailable",
-  "PUT /limits/rules": "unavailable",
-  "DELETE /limits/rules": "unavailable",
-  "POST /limits/rules/pause": "unavailable",
-  "POST /limits/rules/resume": "unavailable",
-  "POST /limits/rules/bulk-delete": "unavailable",
+  "GET /limits/rules": "coordinator",
+  "PUT /limits/rules": "coordinator",
+  "DELETE /limits/rules": "coordinator",
+  "POST /limits/rules/pause": "coordinator",
+  "POST /limits/rules/resume": "coordinator",
+  "POST /limits/rules/bulk-delete": "coordinator",
 
   // SQL
-  "POST /query": "unavailable",
+  "POST /query": "coordinator",
 
   // Backups
   "GET /backup": "coordinator",

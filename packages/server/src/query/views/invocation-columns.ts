@@ -101,7 +101,7 @@ const origin: readonly Column[] = [
     "invoked_by_service_name",
     "text",
     "Service of the calling invocation, while that invocation is retained",
-    ({ source }, snapshot) => callerOf(source, snapshot)?.target.service,
+    (row, snapshot) => callerOf(row, snapshot)?.service,
   ),
   read("invoked_by_id", "text", "ID of the calling invocation", ({ source }) =>
     source.kind === "invocation" ? source.id : undefined,
@@ -113,9 +113,9 @@ const origin: readonly Column[] = [
     "invoked_by_target",
     "text",
     "Target of the calling invocation, while that invocation is retained",
-    ({ source }, snapshot) => {
-      const caller = callerOf(source, snapshot);
-      return caller === undefined ? undefined : targetText(caller);
+    (row, snapshot) => {
+      const target = callerOf(row, snapshot);
+      return target === undefined ? undefined : targetText({ target });
     },
   ),
   read(
@@ -361,11 +361,15 @@ function listOf(
   return status === "suspended" && awaiting !== undefined ? JSON.stringify(of(awaiting)) : undefined;
 }
 
-function callerOf(source: Invocation["source"], { tables }: SnapshotRows): Readonly<Invocation> | undefined {
-  return source.kind === "invocation" ? tables.invocations.get(source.id) : undefined;
+type Address = Pick<Invocation["target"], "service" | "key" | "handler">;
+
+function callerOf({ source, extras }: Readonly<Invocation>, { tables }: SnapshotRows): Address | undefined {
+  return source.kind === "invocation"
+    ? (tables.invocations.get(source.id)?.target ?? extras?.caller)
+    : undefined;
 }
 
-function targetText({ target: { service, key, handler } }: Readonly<Invocation>): string {
+function targetText({ target: { service, key, handler } }: { readonly target: Address }): string {
   return key === "" ? `${service}/${handler}` : `${service}/${key}/${handler}`;
 }
 

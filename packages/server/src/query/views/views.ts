@@ -28,3 +28,8 @@ export const views: readonly View[] = [
   auditView,
   ...vqueueViews,
 ];
+
+const SAME_EVERYWHERE: ReadonlySet<View> = new Set([deploymentView, serviceView, ruleView, ...vqueueViews]);
+
+/** The views in which each partition has its own rows. */
+export const partitionedViews: readonly View[] = views.filter((view) => !SAME_EVERYWHERE.has(view));

@@ -1,0 +1,162 @@
+/**
+ * Determines which rows and columns a statement needs from each partition. The statement then runs unchanged on the combined
+ * rows, so a plan may select too much. A view or column that a plan misses does not exist there, and the statement fails.
+ */
+
+import type { QueryParameter } from "./query-task.ts";
+import { CALLABLE_FUNCTIONS } from "./sql-functions.ts";
+import { TIME_FUNCTIONS } from "./time-comparisons.ts";
+import { isSymbol, isWord, nameOf, tokensOf, type Token } from "./tokens.ts";
+import type { View } from "./view.ts";
+import { partitionedViews } from "./views/views.ts";
+
+export type ViewExport = {
+  readonly view: string;
+  readonly columns: readonly string[];
+  readonly sql: string;
+  readonly parameters: readonly QueryParameter[];
+};
+
+/** One use of a view. `conditions` refer only to its columns, and `rest` is an ORDER BY and LIMIT that each partition can apply. */
+type Use = { readonly conditions: ReadonlyArray<readonly Token[]>; readonly rest: readonly Token[] };
+
+const words = (text: string): ReadonlySet<string> => new Set(text.split(" "));
+const CLAUSE_ENDS = words("group order limit having window union except intersect");
+const OPERATORS = words(
+  "and or not is in like glob between escape null true false isnull notnull case when then else end cast as text integer real",
+);
+const JOINS = words("join inner cross left right full natural on using where");
+const ORDERING = words("order by asc desc limit");
+const UNFILTERED: Use = { conditions: [], rest: [] };
+
+/** `sql` is a valid statement in SQLite's dialect. */
+export function planExports(sql: string, parameters: readonly QueryParameter[]): ViewExport[] {
+  const tokens = tokensOf(sql);
+  const names = new Set(tokens.map(lowerName));
+  const needsAll =
+    names.has("natural") || tokens.some((token, at) => isSymbol(token, "*") && startsColumn(tokens[at - 1]));
+  const placeholders = tokens.filter((token) => isSymbol(token, "?"));
+  return partitionedViews
+    .filter(({ name }) => names.has(name))
+    .map((view) => {
+      const columns = view.columns.map(({ name }) => name).filter((name) => needsAll || names.has(name));
+      const uses = tokens.flatMap((token, at) =>
+        lowerName(token) === view.name && !isSymbol(tokens[at + 1], ".")
+          ? [useAt(tokens, at, view, names)]
+          : [],
+      );
+      const filtered = uses.every(({ conditions }) => conditions.length > 0) ? uses : [];
+      const where = filtered.map(({ conditions }) =>
+        conditions.map((each) => `(${textOf(each)})`).join(" AND "),
+      );
+      const used = filtered
+        .flatMap(({ conditions }) => conditions.flat())
+        .filter((token) => isSymbol(token, "?"));
+      const list = columns.length === 0 ? "NULL" : columns.map((name) => `"${name}"`).join(", ");
+      const rest = uses.length === 1 ? textOf(uses[0]?.rest ?? []) : "";
+      return {
+        view: view.name,
+        columns,
+        sql: `SELECT ${list} FROM "${view.name}" ${where.length === 0 ? "" : `WHERE ${where.join(" OR ")}`} ${rest}`,
+        parameters: used.map((token) => parameters[placeholders.indexOf(token)] ?? null),
+      };
+    });
+}
+
+function lowerName(token: Token | undefined): string {
+  return nameOf(token)?.toLowerCase() ?? "";
+}
+
+function isAmong(token: Token | undefined, known: ReadonlySet<string>): boolean {
+  return token?.kind === "word" && known.has(lowerName(token));
+}
+
+function startsColumn(before: Token | undefined): boolean {
+  return isAmong(before, words("select distinct all")) || isSymbol(before, ",") || isSymbol(before, ".");
+}
+
+function textOf(tokens: readonly Token[]): string {
+  const touches = (token: Token, last: Token | undefined) =>
+    last === undefined || last.at + last.text.length === token.at;
+  return tokens.map((token, at) => (touches(token, tokens[at - 1]) ? "" : " ") + token.text).join("");
+}
+
+function useAt(tokens: readonly Token[], at: number, view: View, names: ReadonlySet<string>): Use {
+  // A condition must not remove rows from the optional side of an outer join, because that would create rows of NULLs.
+  const isRequired = isWord(tokens[at - 1], "from") || (isWord(tokens[at - 1], "join") && !names.has("left"));
+  if (!isRequired || names.has("right") || names.has("full")) return UNFILTERED;
+  // The tokenizer does not recognize names in square brackets.
+  if (tokens.some((token) => isSymbol(token, "["))) return UNFILTERED;
+  const aliasAt = isWord(tokens[at + 1], "as") ? at + 2 : at + 1;
+  const alias = tokens[aliasAt];
+  const hasAlias = lowerName(alias) !== "" && !isAmong(alias, JOINS) && !isAmong(alias, CLAUSE_ENDS);
+  const from = hasAlias ? aliasAt + 1 : at + 1;
+  const { where, end, parts } = conditionsAfter(tokens, from);
+  const own = (part: readonly Token[]) => ownTokens(part, view, hasAlias ? lowerName(alias) : view.name);
+  const conditions = parts.map(own).filter((part) => part !== undefined);
+  const isAlone = (where ?? end) === from && conditions.length === parts.length;
+  return {
+    conditions,
+    rest: isAlone && isPlainList(tokens.slice(0, at - 1), tokens.slice(end), view) ? tokens.slice(end) : [],
+  };
+}
+
+/** Finds the WHERE clause of the SELECT that contains `from`, and splits it into parts that must all be true. */
+function conditionsAfter(tokens: readonly Token[], from: number) {
+  let where: number | undefined;
+  let [end, depth, isInBetween, hasOr] = [from, 0, false, false];
+  const cuts: number[] = [];
+  for (; end < tokens.length; end++) {
+    const token = tokens[end];
+    if (depth === 0 && (isSymbol(token, ")") || isAmong(token, CLAUSE_ENDS))) break;
+    if (isSymbol(token, "(") || isWord(token, "case")) depth += 1;
+    else if (isSymbol(token, ")") || isWord(token, "end")) depth -= 1;
+    else if (depth !== 0) continue;
+    else if (where === undefined) where = isWord(token, "where") ? end : undefined;
+    else if (isWord(token, "or")) hasOr = true;
+    else if (isWord(token, "between")) isInBetween = true;
+    else if (isWord(token, "and") && isInBetween) isInBetween = false;
+    else if (isWord(token, "and")) cuts.push(end);
+    // "end" was a name, not the end of a CASE.
+    if (depth < 0) return { where: -1, end, parts: [] };
+  }
+  const starts = where === undefined ? [] : [where, ...(hasOr ? [] : cuts)];
+  return {
+    where,
+    end,
+    parts: starts.map((start, index) => tokens.slice(start + 1, starts[index + 1] ?? end)),
+  };
+}
+
+function isColumn(token: Token | undefined, view: View): boolean {
+  return view.columns.some(({ name }) => name === lowerName(token));
+}
+
+/** Returns a condition without its qualifiers, or undefined if it depends on anything except one row of the view. */
+function ownTokens(part: readonly Token[], view: View, alias: string): readonly Token[] | undefined {
+  const isQualifier = (at: number) =>
+    lowerName(part[at]) === alias && isSymbol(part[at + 1], ".") && isColumn(part[at + 2], view);
+  const own = part.filter((_, at) => !isQualifier(at) && !isQualifier(at - 1));
+  const isOwn = own.every((token, at) => {
+    const name = lowerName(token);
+    if (name === "") return !isSymbol(token, ".");
+    if (isAmong(token, OPERATORS)) return true;
+    if (!isSymbol(own[at + 1], "(")) return isColumn(token, view);
+    return name !== "random" && (CALLABLE_FUNCTIONS.has(name) || TIME_FUNCTIONS.has(name));
+  });
+  return isOwn ? own : undefined;
+}
+
+/** Returns true for `SELECT columns … [ORDER BY columns] LIMIT number`. */
+function isPlainList([select, ...list]: readonly Token[], rest: readonly Token[], view: View): boolean {
+  const isItem = (token: Token | undefined) => isSymbol(token, "*") || isColumn(token, view);
+  return (
+    isWord(select, "select") &&
+    list.every((token, at) => (at % 2 === 0 ? isItem(token) : isSymbol(token, ","))) &&
+    isWord(rest.at(-2), "limit") &&
+    rest.at(-1)?.kind === "number" &&
+    rest
+      .slice(0, -1)
+      .every((token) => isAmong(token, ORDERING) || isColumn(token, view) || isSymbol(token, ","))
+  );
+}
