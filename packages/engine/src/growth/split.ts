@@ -188,6 +188,7 @@ export class Split {
   #timer({ kind, id }: TimerRow): Copies {
     if (["sleep", "start", "retry", "expiry"].includes(kind)) return this.#ofId(id);
     if (["rate", "limits", "limit-sweep", "backlog", "probe"].includes(kind)) return "none";
+    if (kind === "permit-report" || kind === "permit-grants") return "none";
     if (kind === "schedule" || kind === "batch") return this.#old.partition;
     if (kind === "promises") return this.#ofObject(id);
     if (kind === "stream") return this.#ofStream(id);
@@ -233,15 +234,22 @@ export class Split {
         return this.#ofId(WAITER.decode(value).id);
       case "partitions":
         if (second === "aliases") return this.#ofId(must(tables.partitions.aliases.get(key), key));
-        if (["placement", "links", "outbox"].includes(second)) return "none";
+        if (second === "ledgers")
+          for (const [bucket, debt] of Object.entries(
+            tables.partitions.ledger(key.split("/")[2] ?? "")?.debts ?? {},
+          ))
+            this.#keepDebt(bucket, debt);
+        if (["placement", "links", "outbox", "permits", "ledgers"].includes(second)) return "none";
     }
     throw unknownRow(`the row ${JSON.stringify(key)}`);
   }
 
   /** Each part keeps the whole debt of a service, so that growth does not grant a second burst. */
-  #keepDebt(bucket: string, debt: Debt | undefined): Copies {
+  #keepDebt(bucket: string, own: Debt | undefined): Copies {
     const [root, scope = ""] = bucket.split("/");
-    if (debt === undefined) return "none";
+    const ledger = root === "shares" ? this.#old.tables.partitions.ledger(scope) : undefined;
+    const debt = ledger?.debts[bucket] ?? own;
+    if (debt === undefined || debt.amount <= 0) return "none";
     for (const [to, { debts }] of this.#rebuilt)
       if (root === "shares" || to === partitionOfPlace(this.#old.layout, scope)) debts.set(bucket, debt);
     return "none";

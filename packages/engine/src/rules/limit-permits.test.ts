@@ -3,8 +3,12 @@ import { describe, it } from "node:test";
 
 import { readRuleLimits } from "@holdfast/protocol";
 
+import { Partition } from "../apply.ts";
+import { growPartitions } from "../growth/grow.ts";
 import { hashText } from "../hash.ts";
+import { Tables } from "../tables/tables.ts";
 import { object } from "../testing/handlers.ts";
+import { MemoryRows } from "../testing/memory-rows.ts";
 import { Partitions } from "../testing/partitions.ts";
 import { occupiesAwaitedSlot } from "./deadlock.ts";
 import { limitWaitOf } from "./limit-places.ts";
@@ -18,8 +22,11 @@ const SEED = Number(process.env["HOLDFAST_SEED"] ?? 0);
 
 function prepare(settings = {}) {
   const starts = [];
+  const logs = new Map();
   const watcher = {
-    applied({ at }, { effects }) {
+    applied(record, { effects }, tables) {
+      const { at } = record;
+      logs.set(tables, [...(logs.get(tables) ?? []), record]);
       for (const { kind, id, start } of effects)
         if (kind === "start-attempt") starts.push({ at, id, handler: start.handler });
     },
@@ -38,7 +45,7 @@ function prepare(settings = {}) {
   const advance = (ms: number) => {
     for (const world of all.worlds) world.advance(ms);
   };
-  return { all, ids, starts, set, invoke, inStatus, advance, running: () => inStatus("running") };
+  return { all, logs, ids, starts, set, invoke, inStatus, advance, running: () => inStatus("running") };
 }
 
 /** Asserts that no interval has more starts than the burst and the rate allow. A late start can add less than one. */
@@ -171,6 +178,26 @@ describe("a handler rule with several partitions", () => {
     assert.equal(mustSuspend(), false);
     all.settle();
     assert.equal(mustSuspend(), true);
+  });
+
+  it("keeps the rate debt of all partitions when they grow", async () => {
+    const { all, logs, set, invoke } = prepare();
+    set(SERVICE, { rate: "1/1h" });
+    all.settle();
+    for (const partition of [2, 3]) invoke(partition);
+    all.settle();
+    const stores = Array.from({ length: 2 * COUNT }, () => new MemoryRows());
+    await growPartitions(
+      all.layout,
+      all.worlds.map(({ tables }) => ({ rows: new MemoryRows(), records: logs.get(tables) })),
+      stores.map((rows) => ({ rows, commit: async (writes) => rows.commit(writes) })),
+    );
+    const tables = new Tables(stores[0]);
+    new Partition(tables).apply({
+      at: 0,
+      body: { kind: "engine-started", epoch: 2, settings: tables.settings },
+    });
+    assert.equal(tables.partitions.ledger("mail").debts["shares/mail"].amount, 3_600_000);
   });
 
   for (let seed = SEED; seed < SEED + 6; seed++)

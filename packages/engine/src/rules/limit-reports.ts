@@ -70,6 +70,11 @@ function voidPermits(tables: Tables, service: string, rules: readonly LimitRule[
   const unknown = Array.from({ length: partitions.others.length + 1 }, () => "unknown" as const);
   // Keep the debts. Otherwise, briefly pausing and resuming would allow a second burst.
   const debts = { ...partitions.ledger(service)?.debts };
+  // After growth, the debts are in the buckets.
+  for (const bucket of rules.map(({ pattern }) => bucketOfRule(pattern))) {
+    const debt = tables.buckets.get(bucket)?.debt;
+    if (debt !== undefined) debts[bucket] ??= debt;
+  }
   partitions.setPermits(
     service,
     { rules: identity, version: limits.version, isCounted: false, owesReport: true, timer: "", buckets },
