@@ -177,7 +177,7 @@ groups:
 
       # These two alerts apply only to servers that share a log.
       - alert: HoldfastNobodyLeads
-        expr: sum by (job) (holdfast_cluster_leading) == 0
+        expr: sum by (job, partition) (holdfast_cluster_leading) == 0
         for: 1m
         labels: { severity: page }
         annotations:

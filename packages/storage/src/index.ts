@@ -15,6 +15,7 @@ export { failingSince } from "./store/failure-groups.ts";
 export { LabelMatches } from "./store/label-matches.ts";
 export { MemoryStore, StoreMemory } from "./store/memory-store.ts";
 export { compare, comparePlaces, meets, placeOf, present } from "./store/invocation-order.ts";
+export { mergeFailures, mergeTagCounts } from "./store/merge-tallies.ts";
 export { rowSource } from "./store/row-source.ts";
 export { messageOf, storeDamage } from "./store/store-damage.ts";
 export {

@@ -71,7 +71,9 @@ function show(info: HealthInfo, out: Output): void {
       ({ id, status: state, durablePosition, checkpointPosition }) =>
         [
           `Partition ${id}`,
-          `${state}, durable up to log position ${durablePosition}, checkpoint at log position ${checkpointPosition}`,
+          state === "unavailable"
+            ? state
+            : `${state}, durable up to log position ${durablePosition}, checkpoint at log position ${checkpointPosition}`,
         ] as const,
     ),
     ...Object.entries(invocations ?? {}).map(

@@ -96,7 +96,9 @@ function versionFacts({ version, runtime, restateProtocol, ingressUrl }: Version
 /** Returns the rows of the health table. In a cluster, the rows describe the leader, whose name is `leader`. */
 function healthFacts(health: HealthInfo, leader: string | undefined, now: number): readonly Fact[] {
   const { startedAt, runningAttempts, deployments, memory, partitions } = health;
-  const [log] = partitions;
+  // Each partition has its own log positions.
+  const log = partitions.length === 1 ? partitions[0] : undefined;
+  const active = partitions.filter(({ status }) => status === "active").length;
   const running = linkTo(["invocations"], { status: "running" });
   const deployed = (
     <>
@@ -108,6 +110,7 @@ function healthFacts(health: HealthInfo, leader: string | undefined, now: number
     ["Leader", leader === undefined ? undefined : <Name>{leader}</Name>],
     ["Started", <Moment at={startedAt} now={now} />],
     ["Memory", shownBytes(memory.residentBytes)],
+    ["Partitions", log === undefined ? `${active} of ${partitions.length} active` : undefined],
     ["Durable log position", log && shownCount(log.durablePosition)],
     ["Batches not yet durable", log && shownCount(log.appliedPosition - log.durablePosition)],
     ["Batches since checkpoint", log && shownCount(log.durablePosition - log.checkpointPosition)],

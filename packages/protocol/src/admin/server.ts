@@ -76,6 +76,8 @@ export type HealthInfo = {
     readonly receiver?: string;
     /** Id of the Kafka subscription that has the problem. */
     readonly subscription?: string;
+    /** The partition that does not respond or does not receive its messages. */
+    readonly partition?: number;
   }>;
 };
 
@@ -111,7 +113,8 @@ export type ClusterServerInfo = {
 
 export type PartitionInfo = {
   readonly id: number;
-  readonly status: "recovering" | "active" | "failed";
+  /** A partition that does not respond is "unavailable", and its positions are 0. */
+  readonly status: "recovering" | "active" | "failed" | "unavailable";
   readonly appliedPosition: number;
   readonly durablePosition: number;
   readonly checkpointPosition: number;

@@ -13,19 +13,23 @@ import { CHANGES_ALIVE_MS, type ChangeLine } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
-import { requireInvocation } from "./invocations/invocation-lookup.ts";
+import { requireInvocationId } from "./invocations/invocation-lookup.ts";
+import { RESPONSIVE, type Part } from "./partitions/gather.ts";
 
 const LOOK_MS = 500;
 /** The refresh interval for changes outside the invocation's own row, such as its queue position or its callee's step. */
 const OTHERS_MS = 5_000;
 
-export function getChanges(exchange: AdminExchange): AdminAnswer | undefined {
+export async function getChanges(exchange: AdminExchange): Promise<AdminAnswer | undefined> {
   const { engine, res, settings } = exchange;
   const { invocation: given } = readQuery(exchange, "invocation");
-  const id = given === undefined ? undefined : requireInvocation(engine, given).id;
+  const id = given === undefined ? undefined : await requireInvocationId(engine, given);
   const watch = new Watch(engine, id);
+  await watch.start();
   // Clients in this process get a single, unstreamed response.
   if (!(res instanceof ServerResponse)) return { body: watch.line };
+  // The client may have disconnected in the meantime.
+  if (res.destroyed) return undefined;
   res.writeHead(200, {
     "content-type": "application/x-ndjson",
     "cache-control": "no-store, no-transform",
@@ -46,6 +50,7 @@ export function getChanges(exchange: AdminExchange): AdminAnswer | undefined {
   }, LOOK_MS);
   const end = (): void => void res.end();
   settings.closing?.addEventListener("abort", end);
+  if (settings.closing?.aborted === true) end();
   res.once("close", () => {
     clearInterval(timer);
     settings.closing?.removeEventListener("abort", end);
@@ -53,12 +58,29 @@ export function getChanges(exchange: AdminExchange): AdminAnswer | undefined {
   return undefined;
 }
 
+/** Fingerprints of a partition's whole state, and of the watched invocation if the partition has it in memory. */
+type Pulse = { readonly state: string; readonly row: string };
+
+export const PULSE: Part<string | undefined, Pulse> = { name: "admin.pulse", run: pulseOf };
+
+/** The state includes the engine's health, because reachability and disk status can change without a log record. */
+function pulseOf(engine: EngineAccess, id: string | undefined): Pulse {
+  const { appliedPosition, status, reason, deploymentsUnreachable } = engine.health();
+  const row = id === undefined ? undefined : engine.tables.invocations.peek(id);
+  return {
+    state: `${appliedPosition} ${status} ${reason} ${deploymentsUnreachable.join(" ")}`,
+    row: row === undefined ? "" : shapeOf(row),
+  };
+}
+
 class Watch {
   readonly #engine: EngineAccess;
   readonly #id: string | undefined;
-  #position: number;
-  #health: string;
-  #row: string;
+  /** The latest pulse of each other partition, and the partitions that have not responded to the latest poll yet. */
+  readonly #others: Pulse[] = [];
+  readonly #pending = new Set<number>();
+  #state = "";
+  #row = "";
   #lookedAt = 0;
   #changes = 0;
   #ofInvocation = 0;
@@ -66,9 +88,11 @@ class Watch {
   constructor(engine: EngineAccess, id: string | undefined) {
     this.#engine = engine;
     this.#id = id;
-    this.#position = engine.health().appliedPosition;
-    this.#health = this.#healthNow();
-    this.#row = this.#rowNow();
+  }
+
+  async start(): Promise<void> {
+    await this.#pollOthers();
+    ({ state: this.#state, row: this.#row } = this.#pulse());
   }
 
   get line(): ChangeLine {
@@ -78,14 +102,12 @@ class Watch {
 
   /** Returns true if something has changed since the last poll. */
   look(): boolean {
-    const health = this.#healthNow();
-    const { appliedPosition } = this.#engine.health();
+    const { state, row } = this.#pulse();
+    void this.#pollOthers();
     this.#lookedAt += LOOK_MS;
-    if (appliedPosition === this.#position && health === this.#health) return false;
-    this.#position = appliedPosition;
-    this.#health = health;
+    if (state === this.#state) return false;
+    this.#state = state;
     this.#changes += 1;
-    const row = this.#rowNow();
     if (row !== this.#row || (this.#lookedAt >= OTHERS_MS && row !== "")) {
       this.#row = row;
       this.#lookedAt = 0;
@@ -94,18 +116,23 @@ class Watch {
     return true;
   }
 
-  /**
-   * Returns a fingerprint of the engine's health. It is polled separately, because reachability and disk status can change
-   * without a log record.
-   */
-  #healthNow(): string {
-    const { status, reason, deploymentsUnreachable } = this.#engine.health();
-    return `${status} ${reason} ${deploymentsUnreachable.join(" ")}`;
+  #pulse(): Pulse {
+    const all = [pulseOf(this.#engine, this.#id), ...Object.values(this.#others)];
+    return { state: all.map(({ state }) => state).join(), row: all.map(({ row }) => row).join("") };
   }
 
-  #rowNow(): string {
-    const row = this.#id === undefined ? undefined : this.#engine.tables.invocations.peek(this.#id);
-    return row === undefined ? "" : shapeOf(row);
+  /** A partition that stops responding counts as a change, so that clients refetch the health report. */
+  async #pollOthers(): Promise<void> {
+    const { partitions, tables } = this.#engine;
+    const poll = async (other: number): Promise<void> => {
+      this.#pending.add(other);
+      const pulse = await partitions
+        ?.call<string | undefined, Pulse>(other, PULSE, this.#id, RESPONSIVE)
+        .catch(() => undefined);
+      this.#others[other] = pulse ?? { state: "unavailable", row: "" };
+      this.#pending.delete(other);
+    };
+    await Promise.all(tables.partitions.others.filter((other) => !this.#pending.has(other)).map(poll));
   }
 }
 

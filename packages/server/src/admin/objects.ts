@@ -17,6 +17,8 @@ import type { EngineAccess } from "../engine/engine-access.ts";
 import { queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
 import { blockedByHolder } from "./invocations/blocking-chain.ts";
 import { summaryOf, waitContextOf } from "./invocations/invocation-view.ts";
+import { askAll, type Part } from "./partitions/gather.ts";
+import { compareTexts } from "./partitions/merge-runs.ts";
 import { keyInfo, requireAddress, requireState } from "./state.ts";
 
 const SHOWN_DEFAULT = 100;
@@ -44,6 +46,28 @@ export async function listObjects(exchange: AdminExchange): Promise<AdminAnswer>
           kind === "object" ? [name] : [],
         )
       : [service];
+  const all = await askAll(engine, OBJECTS, { services, prefix, most });
+  const found = all.flat();
+  if (all.length > 1) found.sort(([a, m], [b, n]) => n.queued - m.queued || compareTexts(a, b));
+  const body: ObjectList = {
+    items: found.slice(0, most).map(([, info]) => info),
+    hasMore: found.length > most,
+  };
+  return { body };
+}
+
+type ObjectQuery = { readonly services: readonly string[]; readonly prefix: string; readonly most: number };
+
+export const OBJECTS: Part<ObjectQuery, Array<[string, ObjectInfo]>> = {
+  name: "admin.objects",
+  run: findObjects,
+};
+
+/** Returns this partition's first objects by their table keys. Returns more than `most` if it has more. */
+async function findObjects(
+  engine: EngineAccess,
+  { services, prefix, most }: ObjectQuery,
+): Promise<Array<[string, ObjectInfo]>> {
   const isWanted: IsWanted = (name) => services.includes(name.service) && name.key.startsWith(prefix);
   const found = new Map<string, ObjectInfo>();
   for (const [name, info] of await longestQueues(engine, isWanted, most + 1))
@@ -53,9 +77,7 @@ export async function listObjects(exchange: AdminExchange): Promise<AdminAnswer>
     for (const [name, info] of await firstKeys(engine, each, prefix, most + 1))
       if (!found.has(objectKeyOf(name))) found.set(objectKeyOf(name), info);
   }
-  const items = [...found.values()].slice(0, most);
-  const body: ObjectList = { items, hasMore: found.size > most };
-  return { body };
+  return [...found];
 }
 
 export async function getQueue(exchange: AdminExchange): Promise<AdminAnswer> {

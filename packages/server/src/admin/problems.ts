@@ -48,8 +48,9 @@ export function identityOf({
   certificate = "",
   receiver = "",
   subscription,
+  partition,
 }: Problem): string {
-  return `${code} ${deployment} ${certificate} ${code === "degraded" ? message : (subscription ?? receiver)}`;
+  return `${code} ${deployment} ${certificate} ${code === "degraded" ? message : (subscription ?? partition ?? receiver)}`;
 }
 
 /** Returns the number of problems with each code. */

@@ -3,27 +3,40 @@
 import { INVOCATION_STATUSES, type ServerCounts } from "@holdfast/protocol";
 
 import { readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
+import { askAll, sumOf, type Part } from "./partitions/gather.ts";
 
 const IN_FLIGHT = INVOCATION_STATUSES.filter((status) => status !== "completed");
 
-export function getCounts(exchange: AdminExchange): AdminAnswer {
+type OwnCounts = Pick<ServerCounts, "inFlight" | "backingOff" | "paused" | "decisions">;
+
+export const COUNTS: Part<undefined, OwnCounts> = {
+  name: "admin.counts",
+  run({ meters, store }) {
+    const inFlight = sumOf(IN_FLIGHT, (status) => meters.count(status));
+    // The engine counts by status only. The store also counts by wait reason, as of the last checkpoint.
+    const deciding = store.countInvocations().filter(({ reason }) => reason === "decision");
+    const decisions = Math.min(
+      inFlight,
+      sumOf(deciding, ({ count }) => count),
+    );
+    return { inFlight, backingOff: meters.count("backing-off"), paused: meters.count("paused"), decisions };
+  },
+};
+
+export async function getCounts(exchange: AdminExchange): Promise<AdminAnswer> {
   readQuery(exchange);
-  const { meters, tables, store } = exchange.engine;
-  const inFlight = IN_FLIGHT.reduce((sum, status) => sum + meters.count(status), 0);
-  // The engine counts by status only. The store also counts by wait reason, as of the last checkpoint.
-  const deciding = store.countInvocations().filter(({ reason }) => reason === "decision");
+  const { tables } = exchange.engine;
+  const all = await askAll(exchange.engine, COUNTS, undefined);
+  const total = (name: keyof OwnCounts): number => sumOf(all, (counts) => counts[name]);
   const body: ServerCounts = {
-    inFlight,
-    backingOff: meters.count("backing-off"),
-    paused: meters.count("paused"),
+    inFlight: total("inFlight"),
+    backingOff: total("backingOff"),
+    paused: total("paused"),
     services: tables.services.size,
     schedules: tables.schedules.totals.schedules,
     limitRules: tables.limitRules.size,
     runningJobs: exchange.bulk.list().filter(({ finished }) => !finished).length,
-    decisions: Math.min(
-      inFlight,
-      deciding.reduce((sum, { count }) => sum + count, 0),
-    ),
+    decisions: total("decisions"),
   };
   return { body };
 }

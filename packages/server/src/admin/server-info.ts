@@ -6,17 +6,29 @@ import { iso } from "../base/shown-time.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { allDeployments } from "./deployments/deployment-lookup.ts";
 import { queryBoolean, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
-import { countInvocations } from "./invocations/invocation-counts.ts";
+import { GROUPS } from "./invocations/invocation-counts.ts";
 import { pausesIn } from "./limit-rules.ts";
+import { askAll } from "./partitions/gather.ts";
+import { healthOfAll, type OwnHealth } from "./partitions/server-status.ts";
 import { problemsOf } from "./problems.ts";
 import { restateVersion } from "./restate/server-info.ts";
 
 export async function getHealth(exchange: AdminExchange): Promise<AdminAnswer> {
-  const { engine, settings } = exchange;
-  const { counts } = readQuery(exchange, "counts");
+  const { engine } = exchange;
+  const isCounted = queryBoolean(readQuery(exchange, "counts").counts, "counts");
+  const { info } = ownHealth(exchange);
+  const health = engine.partitions === undefined ? info : await healthOfAll(engine.partitions, info);
+  // Omit the counts if they would be incomplete. The report then has a problem that says why.
+  const hasCounts = isCounted && health.partitions.every(({ status }) => status !== "unavailable");
+  const body: HealthInfo = hasCounts ? { ...health, invocations: await countByStatus(engine) } : health;
+  return { status: health.status === "failed" ? 503 : 200, body };
+}
+
+export function ownHealth({ engine, settings }: Pick<AdminExchange, "engine" | "settings">): OwnHealth {
   const health = engine.health();
   const disk = settings.disk?.();
-  const body: HealthInfo = {
+  const unreachable = [...(settings.versions?.away() ?? health.deploymentsUnreachable)];
+  const info: HealthInfo = {
     // The status ignores handler and clock problems, because restarting the server for those would only interrupt its work.
     status: health.status,
     startedAt: iso(settings.startedAt),
@@ -30,10 +42,9 @@ export async function getHealth(exchange: AdminExchange): Promise<AdminAnswer> {
       },
     ],
     runningAttempts: health.runningAttempts,
-    ...(queryBoolean(counts, "counts") ? { invocations: await countByStatus(engine) } : {}),
     deployments: {
       total: allDeployments(engine.tables).length,
-      unreachable: settings.versions?.away().size ?? health.deploymentsUnreachable.length,
+      unreachable: unreachable.length,
     },
     memory: { residentBytes: process.memoryUsage.rss() },
     ...(disk === undefined ? {} : { disk }),
@@ -41,7 +52,7 @@ export async function getHealth(exchange: AdminExchange): Promise<AdminAnswer> {
     ...(settings.incidents === undefined ? {} : { incidents: settings.incidents.counts() }),
     problems: settings.problems?.() ?? problemsOf(engine),
   };
-  return { status: health.status === "failed" ? 503 : 200, body };
+  return { info, unreachable };
 }
 
 export function getVersion(exchange: AdminExchange): AdminAnswer {
@@ -68,8 +79,7 @@ export function getConfig(exchange: AdminExchange): AdminAnswer {
 
 async function countByStatus(engine: EngineAccess): Promise<Partial<Record<InvocationStatus, number>>> {
   const counts: Partial<Record<string, number>> = {};
-  await countInvocations(engine, {}, ({ status }, count) => {
+  for (const [status, { count }] of (await askAll(engine, GROUPS, { filter: {}, by: "status" })).flat())
     counts[status] = (counts[status] ?? 0) + count;
-  });
   return counts;
 }

@@ -3,6 +3,7 @@
 import { listsOf, objectKey, objectKeyOf, splitObjectKey, type ObjectRow } from "@holdfast/engine";
 import {
   HoldfastError,
+  type Page,
   type StateChangeResponse,
   type StateInfo,
   type StateKeyInfo,
@@ -15,6 +16,8 @@ import { findService, requireKey } from "../ingress/addressing.ts";
 import { refusalOf } from "../ingress/outcome.ts";
 import { requireScope } from "../ingress/scopes.ts";
 import { param, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
+import { askAll, type Part } from "./partitions/gather.ts";
+import { mergePages } from "./partitions/merge-runs.ts";
 import { hiddenValue, seesPayloads } from "./payloads.ts";
 
 type Entry = readonly [name: string, value: Uint8Array];
@@ -39,14 +42,24 @@ export async function listState(exchange: AdminExchange): Promise<AdminAnswer> {
   // Start right after the last key of the previous page. No string sorts between a key and that key with a NUL appended.
   const from =
     cursor === undefined ? objectKey(service, "", scope) : `${objectKey(service, cursor, scope)}\u0000`;
-  const items: StateKeyInfo[] = [];
-  for (const [key, row] of engine.tables.objects.each(from, objectKey(service, "\uffff", scope))) {
-    if (items.length === pageSize) return { body: { items, nextCursor: items.at(-1)?.key } };
-    items.push(keyInfo(splitObjectKey(key).key, row));
-    await engine.pause();
-  }
-  return { body: { items } };
+  const pages = await askAll(engine, STATE_KEYS, { from, to: objectKey(service, "\uffff", scope), pageSize });
+  return { body: mergePages(pages, pageSize, ({ key }) => key) };
 }
+
+type KeyRange = { readonly from: string; readonly to: string; readonly pageSize: number };
+
+export const STATE_KEYS: Part<KeyRange, Page<StateKeyInfo>> = {
+  name: "admin.state-keys",
+  async run(engine, { from, to, pageSize }) {
+    const items: StateKeyInfo[] = [];
+    for (const [key, row] of engine.tables.objects.each(from, to)) {
+      if (items.length === pageSize) return { items, nextCursor: items.at(-1)?.key ?? "" };
+      items.push(keyInfo(splitObjectKey(key).key, row));
+      await engine.pause();
+    }
+    return { items };
+  },
+};
 
 /** Sends the values as they are stored, because parsing them would multiply their size in memory. */
 export async function getState(exchange: AdminExchange): Promise<undefined> {

@@ -47,6 +47,29 @@ const cluster = {
   },
 } as const satisfies Record<string, Family>;
 
+const partitions = {
+  holdfast_partition_up: {
+    kind: "gauge",
+    meaning:
+      "1 if the partition responded to the scrape, and 0 otherwise. Reported only with several partitions",
+    advice:
+      "With several partitions, every metric has the label `partition`. The metrics of a partition that does not respond are omitted",
+  },
+  holdfast_partition_outbox_messages: {
+    kind: "gauge",
+    labels: ["to"],
+    meaning: "Number of messages that the partition `to` has not acknowledged",
+    advice: "If the value keeps growing, the receiving partition is down or overloaded",
+  },
+  holdfast_partition_outbox_oldest_seconds: {
+    kind: "gauge",
+    labels: ["to"],
+    meaning: "Age of the oldest message that the partition `to` has not acknowledged, or 0 if there is none",
+    advice:
+      "Calls and results between the two partitions are delayed by this time. Run `holdfast health` to find the cause",
+  },
+} as const satisfies Record<string, Family>;
+
 const invocations = {
   holdfast_invocations: {
     kind: "gauge",
@@ -453,6 +476,7 @@ export const FAMILY_GROUPS = {
   Callers: callers,
   "Log, checkpoints and disk": storage,
   Cluster: cluster,
+  Partitions: partitions,
   Process: process,
 } as const satisfies Readonly<Record<string, Readonly<Record<string, Family>>>>;
 
@@ -465,6 +489,7 @@ const all = {
   ...callers,
   ...storage,
   ...cluster,
+  ...partitions,
   ...process,
 };
 

@@ -45,9 +45,10 @@ function escaped(text: string, format: MetricsFormat): string {
   return format === "openmetrics" ? plain.replaceAll('"', '\\"') : plain;
 }
 
-function writeSample(lines: string[], { name, labels, value }: Sample): void {
+function writeSample(lines: string[], { name, labels, value, partition }: Sample): void {
   const names = families[name].labels ?? [];
   const pairs = names.map((label, at) => `${label}="${escaped(labels[at] ?? "", "openmetrics")}"`);
+  if (partition !== undefined) pairs.push(`partition="${partition}"`);
   if (typeof value === "number") lines.push(`${name}${inBraces(pairs)} ${numberText(value)}`);
   else writeHistogram(lines, name, pairs, value);
 }

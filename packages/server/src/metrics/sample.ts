@@ -6,6 +6,8 @@ export type Sample = {
   readonly name: FamilyName;
   readonly labels: readonly string[];
   readonly value: number | HistogramReading;
+  /** The value of the label `partition`, which every sample has if there are several partitions. */
+  readonly partition?: number;
 };
 
 export function sample(

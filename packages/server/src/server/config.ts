@@ -39,6 +39,8 @@ export type LoadedConfig = {
   readonly sources: Readonly<Record<SettingKey, ConfigSource>>;
   /** Warnings for the operator about values that have no effect. */
   readonly warnings: readonly string[];
+  /** In the process of a partition, the settings of the whole server. */
+  readonly serverValues?: Config;
 };
 
 export type ConfigInput = {

@@ -25,6 +25,7 @@ export function partitionConfig(
     ...config,
     // The supervisor has already logged them.
     warnings: [],
+    serverValues: values,
     values: {
       ...values,
       ...Object.fromEntries(DIVIDED.map((key) => [key, Math.ceil(values[key] / count)])),
@@ -32,4 +33,9 @@ export function partitionConfig(
       ...own,
     },
   };
+}
+
+/** Returns the settings that operators see, which are those of the whole server. */
+export function shownConfig(config: LoadedConfig): LoadedConfig {
+  return { ...config, values: config.serverValues ?? config.values };
 }

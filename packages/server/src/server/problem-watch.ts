@@ -13,6 +13,7 @@ import type { Outbox } from "../outbox/outbox.ts";
 import type { Config } from "./config.ts";
 import { DiskWatch } from "./disk-watch.ts";
 import { budgetProblem, connectionProblem, waitingCallersProblem } from "./limit-problems.ts";
+import { linkProblems } from "./link-watch.ts";
 import type { Listeners } from "./listeners.ts";
 import { logProblem } from "./log-events.ts";
 import { ProblemLog } from "./problem-log.ts";
@@ -54,6 +55,7 @@ export async function watchProblems(
   // Every component that can report problems is listed here.
   const problems = (): readonly Problem[] => [
     ...problemsOf(engine, tls.certificates),
+    ...linkProblems(engine),
     ...versions.problems(),
     ...disk.problems(),
     ...budgetProblem(store.completedBytes(), values["retention.diskBudgetBytes"]),

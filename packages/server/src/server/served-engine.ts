@@ -36,8 +36,10 @@ import { QueryHost } from "../query/query-host.ts";
 import { warnOfStoredSchedules } from "../schedules/stored-warnings.ts";
 import { backendsOf } from "./authentication-settings.ts";
 import { limitsOf, type Config, type LoadedConfig } from "./config.ts";
+import { measureLinks } from "./link-watch.ts";
 import type { Listeners } from "./listeners.ts";
 import { logOperator } from "./log-events.ts";
+import { shownConfig } from "./partition-config.ts";
 import { watchProblems } from "./problem-watch.ts";
 import { ServerBackups } from "./server-backups.ts";
 import type { Setting } from "./setting-kinds.ts";
@@ -172,8 +174,8 @@ export async function serveOperators(
     engine,
     {
       ...adminSettings(engine, config, listeners.ingressUrl),
-      limits: limitsOf(config).filter(({ configKey }) => shows(configKey)),
-      config: configEntries(config).filter(({ key }) => shows(key)),
+      limits: limitsOf(shownConfig(config)).filter(({ configKey }) => shows(configKey)),
+      config: configEntries(shownConfig(config)).filter(({ key }) => shows(key)),
       forwarders: forwardersOf(parts, "admin"),
       budget,
       queries,
@@ -184,7 +186,7 @@ export async function serveOperators(
       ...watch,
       versions,
       backup: () => backups.make(),
-      meters: [...metersOf(parts), backups, incidents],
+      meters: [...metersOf(parts), backups, incidents, { measure: () => measureLinks(engine) }],
       onAction: (action) => logOperator(log, action),
       closing: listeners.closing,
       hourly: (run) => opened.adopt(startHourly(run), clearInterval),

@@ -101,7 +101,7 @@ export const serverMutants: readonly Mutant[] = [
     name: "callee-restarted-with-its-caller",
     breaks: "A bulk restart restarts a callee together with the caller that calls it again.",
     file: "packages/server/src/admin/actions/bulk-plan.ts",
-    find: "ids.has(each) || restartOf(tables, each) !== undefined",
+    find: "ids.has(each) || graph.node(each)?.restart !== undefined",
     replace: "each === id",
   },
   {

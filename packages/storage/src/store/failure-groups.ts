@@ -7,7 +7,7 @@ import {
   failureSeen,
   type Invocation,
 } from "@holdfast/engine";
-import { hasTags, type Tags, type TagValues } from "@holdfast/engine";
+import { hasTags, type Tags } from "@holdfast/engine";
 
 import type { FailureGroup, FailureQuery } from "./store.ts";
 import { TagTally } from "./tag-counts.ts";
@@ -18,7 +18,7 @@ import { TagTally } from "./tag-counts.ts";
  */
 const GROUPS_MAX = 500;
 /** The maximum number of values that a group lists for each tag. */
-const VALUES_MAX = 5;
+export const VALUES_MAX = 5;
 
 /** The attributes that the failures in a group share. `message` and `at` come from the newest failure that was read. */
 export type FailureCause = Pick<FailureGroup, "id" | "service" | "handler" | "where" | "byRequest"> & {
@@ -80,9 +80,14 @@ type Counted = {
   readonly tags: Map<string, TagTally>;
 };
 
-function valuesOf([name, tally]: readonly [string, TagTally]): readonly [string, TagValues] {
-  const { distinct, values } = tally.counts(VALUES_MAX);
-  return [name, { distinct, top: values.map(({ value, count }) => ({ value, count })) }];
+/** Returns the groups that have failures in the query's time range, largest first. */
+export function largestGroups<Group extends Pick<FailureGroup, "count" | "newest">>(
+  groups: readonly Group[],
+): Group[] {
+  return groups
+    .filter(({ count }) => count > 0)
+    .toSorted((a, b) => b.count - a.count || b.newest - a.newest)
+    .slice(0, GROUPS_MAX);
 }
 
 export class FailureTally {
@@ -116,18 +121,19 @@ export class FailureTally {
     group.parts[part] = (group.parts[part] ?? 0) + 1;
   }
 
-  /** Returns the groups that have failures in the query's time range, largest first. */
   groups(): readonly FailureGroup[] {
-    return [...this.#groups.values()]
-      .filter(({ count }) => count > 0)
-      .toSorted((a, b) => b.count - a.count || b.newest - a.newest)
-      .slice(0, GROUPS_MAX)
-      .map(({ cause: { at: _at, ...cause }, deployments, tags, ...group }) => ({
+    const { isWhole = false } = this.#query;
+    const all = [...this.#groups.values()];
+    const valuesOf = ([name, tally]: readonly [string, TagTally]) =>
+      [name, tally.top(isWhole ? Infinity : VALUES_MAX)] as const;
+    return (isWhole ? all : largestGroups(all)).map(
+      ({ cause: { at: _at, ...cause }, deployments, tags, ...group }) => ({
         ...cause,
         ...group,
         deployments: [...deployments.values()],
         ...(tags.size === 0 ? {} : { tags: Object.fromEntries([...tags].map(valuesOf)) }),
-      }));
+      }),
+    );
   }
 
   #groupOf(cause: FailureCause): Counted {

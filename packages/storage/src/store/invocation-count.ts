@@ -56,5 +56,5 @@ export function countByTag(
       else tally.addRow(query, stored);
     }
   }
-  return tally.counts();
+  return tally.counts(query.valuesMax);
 }

@@ -116,7 +116,7 @@ export class MemoryStore implements CheckpointStore {
     const tally = new TagTally();
     for (const [id, { columns, value }] of this.#memory.tables.get("invocations") ?? [])
       if (columns !== undefined && meets(query, id, columns)) tally.addRow(query, value);
-    return Promise.resolve(tally.counts());
+    return Promise.resolve(tally.counts(query.valuesMax));
   }
 
   findKeys({ prefix, service, limit }: KeyQuery): Promise<readonly string[]> {

@@ -125,7 +125,12 @@ export type SearchQuery = InvocationQuery & {
 };
 
 /** Counts the invocations that meet the conditions and have `tags`, grouped by the value of the tag `name`. */
-export type TagQuery = CountedConditions & { readonly name: string; readonly tags?: Tags };
+export type TagQuery = CountedConditions & {
+  readonly name: string;
+  readonly tags?: Tags;
+  /** The maximum number of values in the result. Default: 1,000. */
+  readonly valuesMax?: number;
+};
 
 /** Selects the keys of objects and workflows that start with `prefix`. */
 export type KeyQuery = { readonly prefix: string; readonly service?: string; readonly limit: number };
@@ -162,6 +167,8 @@ export type FailureQuery = {
    * completed.
    */
   readonly limit: number;
+  /** If true, the result has every group and every tag value, for `mergeFailures`. */
+  readonly isWhole?: boolean;
 };
 
 /** Failures that share a cause: the same message at the same location in the same handler. */

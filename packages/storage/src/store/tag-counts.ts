@@ -1,7 +1,7 @@
 /** Counts invocations by the values of their tags. Tags have no column in the store, so they are read from the rows. */
 
 import { decodeInvocation } from "@holdfast/engine";
-import { hasTags, tagOf, type Tags } from "@holdfast/engine";
+import { hasTags, tagOf, type Tags, type TagValues } from "@holdfast/engine";
 
 import type { TagCounts, TagQuery } from "./store.ts";
 
@@ -20,19 +20,24 @@ export class TagTally {
   readonly #values = new Map<string | undefined, { count: number; oldest: number }>();
   #total = 0;
 
-  /** Counts one invocation. `value` is undefined if the invocation does not have the tag. */
-  add(value: string | undefined, createdAt: number): void {
+  /** Counts invocations. `value` is undefined if they do not have the tag. */
+  add(value: string | undefined, createdAt: number, count = 1): void {
     const known = this.#values.get(value) ?? { count: 0, oldest: createdAt };
     this.#values.set(value, known);
-    known.count += 1;
+    known.count += count;
     known.oldest = Math.min(known.oldest, createdAt);
-    this.#total += 1;
+    this.#total += count;
   }
 
   /** Counts a stored row if it has the query's tags. */
   addRow({ name, tags = {} }: TagQuery, stored: Uint8Array): void {
     const { extras, createdAt } = decodeInvocation(stored);
     if (hasTags(extras?.tags, tags)) this.add(tagOf(extras?.tags, name), createdAt);
+  }
+
+  top(valuesMax: number): TagValues {
+    const { distinct, values } = this.counts(valuesMax);
+    return { distinct, top: values.map(({ value, count }) => ({ value, count })) };
   }
 
   counts(valuesMax = VALUES_MAX): TagCounts {

@@ -18,8 +18,9 @@ import {
   type AdminAnswer,
   type AdminExchange,
 } from "../exchange.ts";
-import { requireInvocation, withWholeIds } from "../invocations/invocation-lookup.ts";
+import { requireInvocation, resolveFilter } from "../invocations/invocation-lookup.ts";
 import { readFilter } from "../invocations/invocation-search.ts";
+import { askAll, PING } from "../partitions/gather.ts";
 import { requireRole } from "../route-roles.ts";
 import { actionShape, readAction, type ActionRequest } from "./action-request.ts";
 import { actOn } from "./judge-moves.ts";
@@ -73,7 +74,7 @@ export async function startBulk(exchange: AdminExchange): Promise<AdminAnswer> {
   const action = required(named.action, "action");
   requireRole(exchange.operator, actionInfo(action).role);
   const given = readFields(value, { ...BULK_FIELDS, ...actionShape(action, "many") } as typeof BULK_FIELDS);
-  const filter = withWholeIds(exchange.engine, required(given.filter, "filter"));
+  const filter = await resolveFilter(exchange.engine, required(given.filter, "filter"));
   if (Object.keys(filter).length === 0) {
     throw invalid(
       '"filter" must have at least one condition, to prevent acting on all invocations by mistake',
@@ -93,6 +94,8 @@ export async function startBulk(exchange: AdminExchange): Promise<AdminAnswer> {
     throw invalid(reason, { field: "result.command" });
   }
   const { dryRun = false, limit = BULK_LIMIT_DEFAULT, repeat = false, includeCancelled = false } = given;
+  // Reject the request if a partition is already unavailable. A job that has started waits for it instead.
+  await askAll(exchange.engine, PING, undefined);
   const progress = await exchange.bulk.start({
     request: repeat ? { ...request, repeat } : request,
     filter,

@@ -4,7 +4,7 @@
  * server restart.
  */
 
-import type { DocumentChange, Invocation } from "@holdfast/engine";
+import type { DocumentChange } from "@holdfast/engine";
 import { HoldfastError, type BulkProgress } from "@holdfast/protocol";
 
 import { iso } from "../../base/shown-time.ts";
@@ -33,20 +33,26 @@ import {
   shownFilter,
   type BulkOrder,
   type Job,
-  type Progress,
   type Steps,
 } from "./bulk-job.ts";
-import { planBulk, restartOf } from "./bulk-plan.ts";
+import { graphFor, planBulk, restartOf } from "./bulk-plan.ts";
+import {
+  mostFrequent,
+  noteFailure,
+  notePreview,
+  noteRestart,
+  noteResults,
+  noteSkipped,
+  SHOWN_MAX,
+} from "./bulk-progress.ts";
+import { ENDINGS, hasGoneOn, rowOf, whySkipped } from "./bulk-steps.ts";
 import { performAction, previewAction } from "./invocation-actions.ts";
-import { alreadyOn, resumesPaused } from "./move.ts";
+import { PartitionedJob } from "./partitioned-job.ts";
 
 /** The number of records proposed at a time. */
 const SLICE = 50;
 const RUNNING_MAX = 4;
 const REMEMBERED_MAX = 100;
-const SHOWN_MAX = 100;
-/** The error codes of a server that is shutting down or has lost leadership. */
-const ENDINGS: ReadonlySet<string> = new Set(["shutting-down", "outcome-unknown"]);
 
 export type BulkDeps = {
   /** Runs the replay checks for a move. If absent, a move applies only to invocations that may be moved without a check. */
@@ -236,20 +242,32 @@ export class BulkActions {
     progress.leftOutCount = 0;
     const leftovers = leftoverRemovals(tables, progress.id);
     if (leftovers.length > 0) await this.#keep(leftovers);
-    const found = await this.#find(job);
-    if (order.request.action === "move") await this.#judge(job, found.keys());
+    const partitioned = this.#partitioned(job);
+    const found = await this.#find(job, partitioned);
+    if (order.request.action === "move" && partitioned === undefined) await this.#judge(job, found.keys());
     const reasons = new Map<string, number>();
     const tally = order.dryRun ? new StepTally() : undefined;
     let looked = 0;
-    const plan = await planBulk(new Set(found.keys()), {
+    const ids = new Set(found.keys());
+    const options = {
       engine: this.#engine,
       action: order.request.action,
       repeat: order.repeat,
       includeCancelled: order.includeCancelled === true || order.filter.ids !== undefined,
       keepsSends: typeof order.request.fromCommand === "string",
+    };
+    const graph = await (partitioned?.retrying(() => graphFor(ids, options)) ?? graphFor(ids, options));
+    const plan = await planBulk(ids, graph, {
+      ...options,
       isRefused: async (id) => {
-        const hasGoneOn = found.get(id) !== "completed" && this.#hasGoneOn(job, id);
-        return !hasGoneOn && (await this.#isRefused(job, id, reasons, tally));
+        const wasOpen = found.get(id) !== "completed";
+        if (partitioned === undefined)
+          return (
+            !(wasOpen && hasGoneOn(this.#engine, order.request, id)) &&
+            this.#isRefused(job, id, reasons, tally)
+          );
+        const result = await partitioned.preview(id);
+        return !(wasOpen && result.hasGoneOn === true) && notePreview(job, id, result, { reasons, tally });
       },
       pause: () => {
         if (++looked % SLICE === 0) return this.#engine.pause();
@@ -268,10 +286,19 @@ export class BulkActions {
     return steps;
   }
 
+  /** Returns undefined if there is only one partition. */
+  #partitioned(job: Job): PartitionedJob | undefined {
+    return this.#engine.partitions === undefined ? undefined : new PartitionedJob(this.#engine, job);
+  }
+
   /** Returns the matches with their statuses, oldest first. Beyond the limit, only the newest are kept. */
-  async #find({ progress, order, orderedAt }: Job): Promise<ReadonlyMap<string, string>> {
+  async #find(
+    { progress, order, orderedAt }: Job,
+    partitioned: PartitionedJob | undefined,
+  ): Promise<ReadonlyMap<string, string>> {
     const { filter, limit } = order;
     const createdBefore = Math.min(orderedAt + 1, filter.createdBefore ?? Number.POSITIVE_INFINITY);
+    if (partitioned !== undefined) return partitioned.find({ ...filter, createdBefore });
     const found: Match[] = [];
     for await (const matches of eachMatch(this.#engine, { ...filter, createdBefore })) {
       for (const match of matches) found.push(match);
@@ -293,13 +320,6 @@ export class BulkActions {
     return verdicts === undefined ? job.order.request : { ...job.order.request, verdicts };
   }
 
-  /** Returns true if a resume has nothing left to do, because the invocation completed on its own after the search found it. */
-  #hasGoneOn({ order }: Job, id: string): boolean {
-    if (order.request.action !== "resume") return false;
-    const row = this.#engine.tables.invocations.get(id);
-    return row === undefined || row.status === "completed";
-  }
-
   /** Returns true if the action would be rejected. Otherwise adds the preview's explanation to the counts in `reasons`. */
   async #isRefused(
     job: Job,
@@ -309,41 +329,24 @@ export class BulkActions {
   ): Promise<boolean> {
     try {
       const request = { ...this.#requestOf(job), dryRun: tally !== undefined };
-      const row = this.#rowOf(id);
+      const row = rowOf(this.#engine, id);
       const { action } = request;
       const { reason, plan } =
         action === "restart"
           ? await previewRestart(this.#engine, id, request)
           : previewAction(this.#engine, row, { ...request, action });
-      // Only a dry run skips an invocation that is already on the target. A real move keeps it in the plan, because the move
-      // may have to resume it.
-      if (job.order.dryRun && this.#skipsMove(job, row)) return true;
-      if (plan !== undefined) tally?.add(plan);
-      if (reason !== undefined) reasons.set(reason, (reasons.get(reason) ?? 0) + 1);
-      return false;
+      const skipped = whySkipped(this.#engine, row, job.order.request);
+      return notePreview(job, id, { reason, plan, skipped }, { reasons, tally });
     } catch (error) {
       noteFailure(job, id, error);
       return true;
     }
   }
 
-  /** If the invocation is already on the target of a move, counts it as left out and returns true. */
-  #skipsMove(job: Job, row: Readonly<Invocation>): boolean {
-    const { progress, order } = job;
-    const deployment = alreadyOn(this.#engine, row, order.request);
-    if (deployment === undefined) return false;
-    const resumed = resumesPaused(row, order.request) ? "; the move only resumes it" : "";
-    progress.leftOutCount += 1;
-    if (progress.leftOut.length >= SHOWN_MAX) return true;
-    progress.leftOut = [...progress.leftOut, { id: row.id, reason: `already on ${deployment}${resumed}` }];
-    job.hasNewLines = true;
-    return true;
-  }
-
   async #follow(job: Job, { alone, through }: Steps): Promise<void> {
     const { progress, refusedTops } = job;
     const next = readPlace(this.#engine.tables, progress.id)?.next ?? 0;
-    if (next > 0) this.#findRestarted(job, alone.slice(0, next));
+    if (next > 0 && this.#engine.partitions === undefined) this.#findRestarted(job, alone.slice(0, next));
     const below = new Map<string, number>();
     for (const { top } of through) below.set(top, (below.get(top) ?? 0) + 1);
     await this.#performEach(job, alone, { from: next, offset: 0, below });
@@ -367,8 +370,23 @@ export class BulkActions {
       below,
     }: { readonly from: number; readonly offset: number; readonly below: ReadonlyMap<string, number> },
   ): Promise<void> {
+    const partitioned = this.#partitioned(job);
     for (let at = from; at < ids.length && job.progress.stopped === undefined; at += SLICE) {
       const slice = ids.slice(at, at + SLICE);
+      if (partitioned !== undefined) {
+        const { results, errors } = await partitioned.perform(slice);
+        const faults = [...errors, ...noteResults(job, results, below)];
+        if (faults.length > 0) throw faults[0];
+        const { id, done, failedCount, leftOutCount } = job.progress;
+        const place = placeDocument(id, {
+          next: offset + at + slice.length,
+          done,
+          failedCount,
+          leftOutCount,
+        });
+        await this.#keep(job.hasNewLines ? [place, jobDocument(job)] : [place]);
+        continue;
+      }
       if (job.order.request.action === "move") await this.#judge(job, slice);
       if (job.order.request.action === "restart") await this.#restartEach(job, slice, offset + at);
       else
@@ -407,10 +425,12 @@ export class BulkActions {
     // Update the counters first, because they are stored in the same record as the change.
     let counted = 1 + reached;
     progress.done += counted;
-    if (this.#hasGoneOn(job, id)) return;
+    if (hasGoneOn(this.#engine, request, id)) return;
     try {
-      const row = this.#rowOf(id);
-      if (this.#skipsMove(job, row)) {
+      const row = rowOf(this.#engine, id);
+      const skipped = whySkipped(this.#engine, row, job.order.request);
+      if (skipped !== undefined) {
+        noteSkipped(job, id, skipped);
         progress.done -= counted;
         counted = 0;
       }
@@ -448,13 +468,6 @@ export class BulkActions {
     }
   }
 
-  #rowOf(id: string): Readonly<Invocation> {
-    const row = this.#engine.tables.invocations.get(id);
-    // The invocation has completed since the search, and was not retained.
-    if (row === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
-    return row;
-  }
-
   #forgetOldest(): readonly DocumentChange[] {
     const forgotten: DocumentChange[] = [];
     for (const [id, { progress, order }] of this.#jobs) {
@@ -470,28 +483,4 @@ export class BulkActions {
     const outcome = await this.#engine.propose({ kind: "keep-documents" }, documents);
     if (!outcome.ok) throw new HoldfastError("overloaded", { reason: outcome.message });
   }
-}
-
-function mostFrequent(reasons: ReadonlyMap<string, number>): NonNullable<Progress["reasons"]> {
-  const counted = [...reasons].map(([reason, count]) => ({ reason, count }));
-  return counted.toSorted((a, b) => b.count - a.count).slice(0, SHOWN_MAX);
-}
-
-function noteRestart(progress: Progress, id: string, newInvocationId: string): void {
-  if ((progress.restarted ??= []).length < SHOWN_MAX) progress.restarted.push({ id, newInvocationId });
-}
-
-/** Records that the action was rejected for an invocation. Rethrows errors that affect all invocations. */
-function noteFailure(job: Job, id: string, error: unknown): void {
-  if (!(error instanceof HoldfastError) || isServersFault(error)) throw error;
-  const { progress } = job;
-  progress.failedCount += 1;
-  if (progress.failed.length >= SHOWN_MAX) return;
-  progress.failed.push({ id, code: error.code, message: error.message });
-  job.hasNewLines = true;
-}
-
-/** Returns true for errors that would also occur for all remaining invocations. */
-function isServersFault(error: HoldfastError): boolean {
-  return error.status >= 500 || error.code === "overloaded";
 }

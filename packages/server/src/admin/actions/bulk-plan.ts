@@ -7,20 +7,12 @@
  * attaches to the newest run, so the workflow must be restarted before the caller.
  */
 
-import {
-  restartOf as restartOfRow,
-  ROW_COST,
-  usesRestateSdk,
-  type Invocation,
-  type Tables,
-  type Work,
-} from "@holdfast/engine";
+import { restartOf as restartOfRow, ROW_COST, type Tables, type Work } from "@holdfast/engine";
 import type { InvocationAction } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { Sends, whyCalledOff } from "../restart/left-out.ts";
-import { RemotePlanning } from "../restart/remote-callees.ts";
-import type { Planner } from "../restart/restart-records.ts";
+import { withPauses } from "../restart/pausing.ts";
+import { loadGraph, localGraph, type CallGraph, type CallNode } from "./call-graph.ts";
 
 export type BulkPlan = {
   readonly alone: string[];
@@ -44,26 +36,45 @@ export type PlanOptions = {
   readonly pause: () => Promise<void> | undefined;
 };
 
+/** Returns the graph for `planBulk`. With several partitions, it is a copy of what the plan needs. */
+export async function graphFor(
+  ids: ReadonlySet<string>,
+  {
+    engine,
+    action,
+    includeCancelled,
+    keepsSends,
+  }: Pick<PlanOptions, "engine" | "action" | "includeCancelled" | "keepsSends">,
+): Promise<CallGraph> {
+  if (engine.partitions === undefined) return localGraph(engine.tables);
+  const isRestart = action === "restart";
+  const callers = isRestart || action === "cancel" || action === "kill";
+  return await loadGraph(engine, ids, {
+    callers,
+    sends: isRestart && keepsSends,
+    calledOff: isRestart && !includeCancelled,
+  });
+}
+
 /** `ids` must be ordered oldest first. */
-export async function planBulk(ids: ReadonlySet<string>, options: PlanOptions): Promise<BulkPlan> {
+export async function planBulk(
+  ids: ReadonlySet<string>,
+  graph: CallGraph,
+  options: PlanOptions,
+): Promise<BulkPlan> {
   const { engine, action, isRefused, pause } = options;
-  const { tables } = engine;
-  const planning = new RemotePlanning(engine);
-  const sends = options.keepsSends ? new Sends(planning.planner.tables) : undefined;
   const plan: BulkPlan = { alone: [], through: [], leftOut: [] };
   const joined: string[] = [];
-  const reached = await reachedThrough(ids, options);
+  const reached = await reachedThrough(ids, graph, options);
   for (const id of ids) {
     await pause();
     const top = reached.get(id);
     const reason =
-      action === "restart"
-        ? await planning.run((planner) => whyLeftOut(planner, options, ids, id, sends))
-        : undefined;
+      action === "restart" ? await withPauses(engine, () => whyLeftOut(options, graph, ids, id)) : undefined;
     if (reason !== undefined) plan.leftOut.push({ id, reason });
     else if (await isRefused(id)) continue;
     else if (top !== undefined) plan.through.push({ id, top });
-    else if (action === "restart" && isJoined(tables, ids, id)) joined.push(id);
+    else if (action === "restart" && isJoined(graph, ids, id)) joined.push(id);
     else plan.alone.push(id);
   }
   // Handle the newest invocations first. Otherwise each queued invocation would start as soon as its predecessor was
@@ -76,61 +87,52 @@ export async function planBulk(ids: ReadonlySet<string>, options: PlanOptions): 
 // -- restarting ------------------------------------------------------------------------------------------------------
 
 function* whyLeftOut(
-  planner: Planner,
-  { repeat, includeCancelled }: PlanOptions,
+  { repeat, includeCancelled, keepsSends }: PlanOptions,
+  graph: CallGraph,
   ids: ReadonlySet<string>,
   id: string,
-  sends: Sends | undefined,
 ): Work<string | undefined> {
-  const calledOff = includeCancelled ? undefined : yield* whyCalledOff(planner.tables, id);
+  const calledOff = includeCancelled ? undefined : yield* graph.whyCalledOff(id);
   if (calledOff !== undefined)
     return `${calledOff}: to restart it anyway, pass its id or --include-cancelled`;
-  return repeat ? undefined : yield* whyRepeated(planner, ids, id, sends);
+  return repeat ? undefined : yield* whyRepeated(graph, ids, id, keepsSends);
 }
 
 /** Returns the reason if restarting an invocation together with the others would repeat work, otherwise undefined. */
 function* whyRepeated(
-  { tables, isRemote }: Planner,
+  graph: CallGraph,
   ids: ReadonlySet<string>,
   id: string,
-  sends: Sends | undefined,
+  keepsSends: boolean,
 ): Work<string | undefined> {
-  const restart = restartOf(tables, id);
-  if (restart !== undefined) return `it was already restarted as ${restart}`;
-  if (tables.invocations.get(id)?.target.kind === "run") return undefined;
-  // `ids` has only this partition's invocations. A remote caller with the same kind of outcome may be selected too.
-  const outcomeOf = (each: string): unknown => tables.invocations.get(each)?.result?.kind;
-  const mayBeSelected = (each: string): boolean =>
-    isRemote?.(each) === true && outcomeOf(each) === outcomeOf(id);
-  const isDoneAgain = (each: string): boolean =>
-    ids.has(each) || restartOf(tables, each) !== undefined || mayBeSelected(each);
-  const caller = yield* findCaller(tables, id, sends, isDoneAgain);
+  const node = graph.node(id);
+  if (node?.restart !== undefined) return `it was already restarted as ${node.restart}`;
+  if (node?.isRun === true) return undefined;
+  const isDoneAgain = (each: string): boolean => ids.has(each) || graph.node(each)?.restart !== undefined;
+  const caller = yield* findCaller(graph, id, keepsSends, isDoneAgain);
   if (caller === undefined) return undefined;
-  const callersRestart = restartOf(tables, caller);
-  if (callersRestart === undefined && !ids.has(caller))
-    return `a restart of its upstream caller ${caller} in another partition repeats this call: to restart it alone, pass its id`;
+  const callersRestart = graph.node(caller)?.restart;
   const does =
     callersRestart === undefined
       ? "is also being restarted and will repeat this call"
       : `was already restarted as ${callersRestart}`;
   const reason = `its upstream caller ${caller} ${does}`;
-  if (sends !== undefined || tables.invocations.get(id)?.idempotencyKey === undefined) return reason;
+  if (keepsSends || node?.hasIdempotencyKey !== true) return reason;
   return `${reason}. A call with the same idempotency key returns the old outcome until this invocation is purged`;
 }
 
-/** Finds the nearest upstream caller that matches. With `sends`, the search ends at a one-way send. */
+/** Finds the nearest upstream caller that matches. With `keepsSends`, the search ends at a one-way send. */
 function* findCaller(
-  tables: Tables,
+  graph: CallGraph,
   id: string,
-  sends: Sends | undefined,
+  keepsSends: boolean,
   isFound: (id: string) => boolean,
 ): Work<string | undefined> {
   const seen = new Set([id]);
   for (const each of seen) {
     yield ROW_COST;
-    const row = tables.invocations.get(each);
-    const [caller] = row === undefined ? [] : callerOf(tables, row);
-    if (caller === undefined || (sends !== undefined && (yield* sends.has(caller, each)))) break;
+    const caller = graph.node(each)?.firstSource;
+    if (caller === undefined || (keepsSends && (yield* graph.hasSent(caller, each)))) break;
     if (caller !== id && isFound(caller)) return caller;
     seen.add(caller);
   }
@@ -138,16 +140,9 @@ function* findCaller(
 }
 
 /** Returns true for a workflow that another invocation in the set has called. */
-function isJoined(tables: Tables, ids: ReadonlySet<string>, id: string): boolean {
-  if (tables.invocations.get(id)?.target.kind !== "run") return false;
-  return (
-    search(
-      tables,
-      id,
-      (row) => callerOf(tables, row),
-      (each) => ids.has(each),
-    ) !== undefined
-  );
+function isJoined(graph: CallGraph, ids: ReadonlySet<string>, id: string): boolean {
+  const above: Above = ({ firstSource }) => (firstSource === undefined ? [] : [firstSource]);
+  return graph.node(id)?.isRun === true && search(graph, id, above, (each) => ids.has(each)) !== undefined;
 }
 
 /** Returns the newest invocation that replaced this one in a restart. */
@@ -156,17 +151,10 @@ export function restartOf(tables: Tables, id: string): string | undefined {
   return row === undefined ? undefined : restartOfRow(row);
 }
 
-/** Returns the invocation that called or sent this one. For a restart, this is the caller of the original invocation. */
-function callerOf(tables: Tables, row: Readonly<Invocation>): readonly string[] {
-  let first: Readonly<Invocation> | undefined = row;
-  while (first?.source.kind === "restart") first = tables.invocations.get(first.source.id);
-  return first?.source.kind === "invocation" ? [first.source.id] : [];
-}
-
 // -- cancelling and killing ------------------------------------------------------------------------------------------
 
 /** Returns the callers from which a cancellation or kill propagates to an invocation. */
-type Above = (row: Readonly<Invocation>) => readonly string[];
+type Above = (node: CallNode) => readonly string[];
 
 /**
  * Finds the invocations to which the action propagates from other invocations in the set, and maps each one to its topmost
@@ -174,49 +162,43 @@ type Above = (row: Readonly<Invocation>) => readonly string[];
  */
 async function reachedThrough(
   ids: ReadonlySet<string>,
-  { engine: { tables }, action, pause }: PlanOptions,
+  graph: CallGraph,
+  { action, pause }: PlanOptions,
 ): Promise<ReadonlyMap<string, string>> {
   const reached = new Map<string, string>();
   if (action !== "cancel" && action !== "kill") return reached;
   // A kill also reaches invocations that a handler using Restate's SDK started with a send.
-  const above: Above =
-    action === "cancel" ? callers : (row) => [...callers(row), ...sendersOfRestate(tables, row)];
+  const above: Above = ({ callers, source }) =>
+    action === "kill" && source !== undefined && graph.node(source)?.killsSends === true
+      ? [...callers, source]
+      : callers;
   const below: string[] = [];
   const tops = new Set<string>();
   for (const id of ids) {
     await pause();
-    if (search(tables, id, above, (each) => ids.has(each)) === undefined) tops.add(id);
+    if (search(graph, id, above, (each) => ids.has(each)) === undefined) tops.add(id);
     else below.push(id);
   }
   for (const id of below) {
     await pause();
-    const found = search(tables, id, above, (each) => tops.has(each) || reached.has(each));
+    const found = search(graph, id, above, (each) => tops.has(each) || reached.has(each));
     if (found === undefined) tops.add(id);
     else reached.set(id, reached.get(found) ?? found);
   }
   return reached;
 }
 
-function callers({ waiters }: Readonly<Invocation>): readonly string[] {
-  return waiters.filter(({ kind }) => kind === "call").map(({ id }) => id);
-}
-
-function sendersOfRestate(tables: Tables, { source }: Readonly<Invocation>): readonly string[] {
-  const sender = source.kind === "invocation" ? tables.invocations.get(source.id) : undefined;
-  return sender === undefined || sender.status === "completed" || !usesRestateSdk(sender) ? [] : [sender.id];
-}
-
 /** Finds the nearest caller that matches. */
 function search(
-  tables: Tables,
+  graph: CallGraph,
   id: string,
   above: Above,
   isFound: (id: string) => boolean,
 ): string | undefined {
   const seen = new Set([id]);
   for (const each of seen) {
-    const row = tables.invocations.get(each);
-    for (const next of row === undefined ? [] : above(row)) {
+    const node = graph.node(each);
+    for (const next of node === undefined ? [] : above(node)) {
       if (next !== id && isFound(next)) return next;
       seen.add(next);
     }

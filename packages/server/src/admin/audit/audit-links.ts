@@ -14,6 +14,7 @@ import type { AuditEntry } from "@holdfast/protocol";
 
 import { AUDIT_ROWS, placeOfTime } from "../../engine/audit-entry.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
+import { askAll, askOwner, type Part } from "../partitions/gather.ts";
 
 const LINKS = "audit-links/";
 const LINK_ROWS = documentKey(LINKS);
@@ -32,23 +33,49 @@ export function auditLink(entry: AuditEntry, invocationId: string): DocumentChan
   return { key: `${LINKS}${invocationId}/${entry.id}`, text: "" };
 }
 
-/**
- * Returns a predicate for the entries linked to the search string `text`. No entry matches unless `text` is an invocation id
- * or a prefix of one.
- */
-export function linkedTo(tables: Tables, text: string): (entry: AuditEntry) => boolean {
-  if (!ID_PREFIX.test(text)) return () => false;
-  const own = new Set(entryIds(tables, text));
-  const [first, other] = tables.invocations.scan(text, text + END, 2);
-  const callers = first === undefined || other !== undefined ? [] : stoppedCallers(tables, first[1]);
-  const ofCallers = new Set(callers.flatMap((id) => entryIds(tables, id)));
+/** The entries that are linked to an invocation, the callers that may have stopped it, and the entries linked to those. */
+export type Links = Readonly<Record<"own" | "callers" | "ofCallers", readonly string[]>>;
+
+export const LINKS_OF: Part<string, Links> = {
+  name: "admin.audit-links",
+  run({ tables }, text) {
+    const [first, other] = tables.invocations.scan(text, text + END, 2);
+    const callers = first === undefined || other !== undefined ? [] : stoppedCallers(tables, first[1]);
+    return { own: entryIds(tables, text), callers, ofCallers: callers.flatMap((id) => entryIds(tables, id)) };
+  },
+};
+
+/** Finds the links of the search string `text`. There are none unless it is an invocation id or a prefix of one. */
+export async function linksOf(engine: EngineAccess, text: string): Promise<Links> {
+  const all = ID_PREFIX.test(text) ? await askAll(engine, LINKS_OF, text) : [];
+  const callers = all.flatMap((links) => links.callers);
+  const ofCallers = all.flatMap((links) => links.ofCallers);
+  // A partition's chain of callers ends with the first one that belongs to another partition.
+  let last = all.length > 1 ? callers.at(-1) : undefined;
+  while (last !== undefined && callers.length < FOLLOWED_MAX) {
+    const above = await askOwner(engine, last, LINKS_OF, last);
+    callers.push(...above.callers);
+    ofCallers.push(...above.own, ...above.ofCallers);
+    last = above.callers.at(-1);
+  }
+  return { own: all.flatMap((links) => links.own), callers, ofCallers };
+}
+
+/** Returns a predicate for the linked entries. */
+export function linkedTo(links: Links): (entry: AuditEntry) => boolean {
+  const [own, callers, ofCallers] = [new Set(links.own), new Set(links.callers), new Set(links.ofCallers)];
   return ({ id, action, invocationId = "" }) =>
-    own.has(id) || (/^(?:cancel|kill)/.test(action) && (ofCallers.has(id) || callers.includes(invocationId)));
+    own.has(id) || (/^(?:cancel|kill)/.test(action) && (ofCallers.has(id) || callers.has(invocationId)));
+}
+
+/** Returns true if the action of the entry has changed the invocation. */
+export function hasLink({ documents }: Tables, entry: AuditEntry, invocationId: string): boolean {
+  return documents.get(documentKey(auditLink(entry, invocationId).key)) !== undefined;
 }
 
 /** Removes links to deleted entries, and old links of deleted invocations. */
 export async function sweepLinks(engine: EngineAccess): Promise<void> {
-  const { documents, invocations } = engine.tables;
+  const { documents, invocations, partitions } = engine.tables;
   const old = placeOfTime(Math.max(0, engine.now() - KEPT_MS));
   for (let from = LINK_ROWS; ;) {
     const page = documents.scan(from, LINK_ROWS + END, ROWS_PER_TURN);
@@ -59,7 +86,8 @@ export async function sweepLinks(engine: EngineAccess): Promise<void> {
       const [invocationId = "", entryId = ""] = link.split("/");
       // The ids of newer entries sort first.
       const isOfUse = entryId < old || invocations.get(invocationId) !== undefined;
-      if (!isOfUse || documents.get(AUDIT_ROWS + entryId) === undefined)
+      // Only the coordinator has the entries of bulk actions.
+      if (!isOfUse || (partitions.isCoordinator && documents.get(AUDIT_ROWS + entryId) === undefined))
         removals.push({ key: LINKS + link, text: undefined });
       from = `${key}\u0000`;
     }

@@ -4,13 +4,17 @@
  * the server's log.
  */
 
+import { PARTITIONS_MAX } from "@holdfast/engine";
 import { shortText, type AuditEntry, type Page } from "@holdfast/protocol";
 
 import { iso } from "../../base/shown-time.ts";
 import { AUDIT_ROWS, auditEntryIn, auditId, auditRemoval, placeOfTime } from "../../engine/audit-entry.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
+import type { Procedure } from "../../engine/partition-calls.ts";
 import type { Operator } from "../operators.ts";
-import { linkedTo, sweepLinks } from "./audit-links.ts";
+import { gather, PATIENT, PING, RESPONSIVE } from "../partitions/gather.ts";
+import { mergePages } from "../partitions/merge-runs.ts";
+import { linkedTo, linksOf, sweepLinks, type Links } from "./audit-links.ts";
 
 /** The fields of an entry that describe the action and its target. */
 export type AuditEntryText = Pick<
@@ -33,6 +37,15 @@ export type ReadAuditFilter = {
   readonly after?: number | undefined;
   readonly before?: number | undefined;
 };
+
+type AuditQuery = {
+  readonly filter: ReadAuditFilter;
+  readonly links: Links;
+  readonly limit: number;
+  readonly cursor?: string | undefined;
+};
+
+export const AUDIT_ENTRIES: Procedure<AuditQuery, Page<AuditEntry>> = { name: "admin.audit" };
 
 /** Limits the length of text fields. A list of limit rule patterns, for example, can be long. */
 const TEXT_LENGTH_MAX = 500;
@@ -61,7 +74,14 @@ export class AuditLog {
   ): AuditEntry {
     const at = this.#engine.now();
     this.#made += 1;
-    const id = auditId(at, this.#made, this.#engine.tables.meta.epoch);
+    const { meta, partitions } = this.#engine.tables;
+    const partition = partitions.placement?.partition;
+    // Each partition counts its own epochs.
+    const id = auditId(
+      at,
+      this.#made,
+      partition === undefined ? meta.epoch : meta.epoch * PARTITIONS_MAX + partition,
+    );
     return {
       id,
       at: iso(at),
@@ -74,11 +94,16 @@ export class AuditLog {
     };
   }
 
-  /** Lists entries, newest first. `cursor` is the last id of the previous page. */
-  async list(
-    filter: ReadAuditFilter,
-    { limit, cursor }: { readonly limit: number; readonly cursor?: string | undefined },
-  ): Promise<Page<AuditEntry>> {
+  /** Lists the entries of all partitions, newest first. `cursor` is the last id of the previous page. */
+  async list(filter: ReadAuditFilter, page: Pick<AuditQuery, "limit" | "cursor">): Promise<Page<AuditEntry>> {
+    const { partitions } = this.#engine;
+    const query = { ...page, filter, links: await linksOf(this.#engine, filter.contains ?? "") };
+    if (partitions === undefined) return this.listOwn(query);
+    await gather(partitions, PING, undefined, RESPONSIVE);
+    return mergePages(await gather(partitions, AUDIT_ENTRIES, query, PATIENT), page.limit, ({ id }) => id);
+  }
+
+  async listOwn({ filter, links, limit, cursor }: AuditQuery): Promise<Page<AuditEntry>> {
     const oldest = Math.max(1, this.#engine.now() - this.#limits.keptMs, filter.after ?? 0);
     const end = placeOfTime(oldest - 1);
     let from =
@@ -88,7 +113,7 @@ export class AuditLog {
           ? ""
           : placeOfTime(Math.max(0, filter.before));
     const items: AuditEntry[] = [];
-    const isLinked = linkedTo(this.#engine.tables, filter.contains ?? "");
+    const isLinked = linkedTo(links);
     for (;;) {
       const page = this.#read(from, end);
       for (const { id, text } of page) {

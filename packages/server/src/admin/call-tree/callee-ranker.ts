@@ -1,10 +1,11 @@
 /** Finds the failed and in-flight callees of a large fan-out, within a budget for one request. */
 
-import { failureSeen, type Invocation } from "@holdfast/engine";
-import type { InvocationConditions } from "@holdfast/storage";
+import type { InvocationConditions, SearchQuery } from "@holdfast/storage";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { PRIORITY, type Callee } from "./callees.ts";
+import { askAll, type Part } from "../partitions/gather.ts";
+import type { Callee } from "./callees.ts";
+import type { TreeRows } from "./tree-rows.ts";
 
 /** The number of callees whose rows are read. A fan-out that exceeds the remainder is searched in the store instead. */
 const ROWS_MAX = 1_000;
@@ -17,13 +18,20 @@ const SEARCHES: readonly InvocationConditions[] = [
   { status: ["running", "suspended", "queued", "ready", "scheduled"] },
 ];
 
+export const CALLEE_SEARCH: Part<SearchQuery, readonly string[]> = {
+  name: "admin.callee-search",
+  run: async ({ store }, query) => (await store.searchInvocations(query)).map(({ id }) => id),
+};
+
 export class CalleeRanker {
   readonly #engine: EngineAccess;
+  readonly #rows: TreeRows;
   #rowsLeft = ROWS_MAX;
   #handlersLeft = HANDLERS_MAX;
 
-  constructor(engine: EngineAccess) {
+  constructor(engine: EngineAccess, rows: TreeRows) {
     this.#engine = engine;
+    this.#rows = rows;
   }
 
   /** Corrects the priorities in `callees`. It may also add callees that the read part of the journal does not have. */
@@ -32,26 +40,29 @@ export class CalleeRanker {
     if (!isSmall || !isComplete) await this.#search(caller, callees);
     if (!isSmall) return;
     this.#rowsLeft -= callees.size;
+    await this.#rows.prefetch(callees.keys());
     for (const callee of callees.values()) {
-      const row = await this.#read(callee.id);
-      if (row !== undefined) callee.priority = priorityOf(row);
+      const row = await this.#rows.get(callee.id);
+      if (row !== undefined) callee.priority = row.priority;
     }
   }
 
   /** The store has no index of callers. It lists the invocations of a handler by status and time, which narrows them down. */
   async #search(caller: string, callees: Map<string, Callee>): Promise<void> {
-    const row = await this.#read(caller);
+    const row = await this.#rows.get(caller);
     if (row === undefined) return;
     const period = { createdAfter: row.createdAt - 1, createdBefore: row.modifiedAt + 1 };
     for (const handler of await this.#handlersOf([...callees.keys()])) {
       if (this.#handlersLeft-- <= 0) return;
       for (const conditions of SEARCHES) {
         const query = { ...handler, ...period, ...conditions, order: "oldest", limit: HITS_MAX } as const;
-        for (const { id } of await this.#engine.store.searchInvocations(query)) {
-          const found = await this.#read(id);
-          if (found === undefined || !(callees.has(id) || callerOf(found) === caller)) continue;
+        const ids = (await askAll(this.#engine, CALLEE_SEARCH, query)).flat();
+        await this.#rows.prefetch(ids);
+        for (const id of ids) {
+          const found = await this.#rows.get(id);
+          if (found === undefined || !(callees.has(id) || found.caller === caller)) continue;
           const known = callees.get(id) ?? { id, order: Number.POSITIVE_INFINITY };
-          callees.set(id, { ...known, priority: priorityOf(found) });
+          callees.set(id, { ...known, priority: found.priority });
         }
       }
     }
@@ -61,31 +72,11 @@ export class CalleeRanker {
   async #handlersOf(ids: readonly string[]): Promise<Iterable<{ service: string; handler: string }>> {
     const handlers = new Map<string, { service: string; handler: string }>();
     for (const id of [ids.at(ids.length >> 1), ids.at(-1), ids.at(0)]) {
-      const row = id === undefined ? undefined : await this.#read(id);
+      const row = id === undefined ? undefined : await this.#rows.get(id);
       if (row === undefined) continue;
-      const { service, handler } = row.target;
+      const { service, handler } = row;
       handlers.set(`${service}/${handler}`, { service, handler });
     }
     return handlers.values();
   }
-
-  async #read(id: string): Promise<Readonly<Invocation> | undefined> {
-    await this.#engine.pause();
-    return this.#engine.tables.invocations.get(id);
-  }
-}
-
-export function callerOf({ source }: Readonly<Invocation>): string | undefined {
-  return source.kind === "invocation" ? source.id : undefined;
-}
-
-/** Returns the message of the invocation's failure, or undefined if it is not failing. */
-export function failureOf(row: Readonly<Invocation>): string | undefined {
-  // The journal only tells where an invocation failed, which the tree does not show.
-  return failureSeen(row, () => [])?.message;
-}
-
-function priorityOf(row: Readonly<Invocation>): number {
-  if (row.status === "paused" || failureOf(row) !== undefined) return PRIORITY.failed;
-  return row.status === "completed" ? PRIORITY.other : PRIORITY.inFlight;
 }

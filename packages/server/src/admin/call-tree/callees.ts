@@ -5,6 +5,7 @@ import { MessageType } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { decodeEntry } from "../invocations/journal-view.ts";
+import { askOwner, type Part } from "../partitions/gather.ts";
 
 /** The limits for one request. A journal is read in chunks, so the last chunk can exceed them. */
 const ENTRIES_MAX = 20_000;
@@ -34,13 +35,45 @@ export type Callees = {
   readonly isComplete: boolean;
 };
 
+/** What remains of the limits of a request. */
+export type Budget = { entriesLeft: number; bytesLeft: number };
+type CalleeRequest = { readonly id: string; readonly openMax: number; readonly budget: Budget };
+
+export const CALLEES: Part<CalleeRequest, { readonly callees: Callees; readonly budget: Budget }> = {
+  name: "admin.callees",
+  run: async (engine, { id, openMax, budget }) => ({
+    callees: await new JournalReader(engine, budget).read(id, openMax),
+    budget,
+  }),
+};
+
+/** Reads each journal in the partition of its invocation. */
 export class CalleeReader {
   readonly #engine: EngineAccess;
-  #entriesLeft = ENTRIES_MAX;
-  #bytesLeft = BYTES_MAX;
+  #budget: Budget = { entriesLeft: ENTRIES_MAX, bytesLeft: BYTES_MAX };
 
   constructor(engine: EngineAccess) {
     this.#engine = engine;
+  }
+
+  async read(id: string, openMax: number): Promise<Callees> {
+    const { callees, budget } = await askOwner(this.#engine, id, CALLEES, {
+      id,
+      openMax,
+      budget: this.#budget,
+    });
+    this.#budget = budget;
+    return callees;
+  }
+}
+
+class JournalReader {
+  readonly #engine: EngineAccess;
+  readonly #budget: Budget;
+
+  constructor(engine: EngineAccess, budget: Budget) {
+    this.#engine = engine;
+    this.#budget = budget;
   }
 
   /** Returns the callees in the first part of the journal, and up to `openMax` calls that are still open. */
@@ -64,19 +97,19 @@ export class CalleeReader {
   /** Returns true if it has reached the end of the journal. */
   async #readJournal(id: string, calls: JournalCalls): Promise<boolean> {
     const { tables } = this.#engine;
-    const entriesMin = Math.max(0, this.#entriesLeft * (1 - JOURNAL_SHARE));
-    const bytesMin = Math.max(0, this.#bytesLeft * (1 - JOURNAL_SHARE));
+    const entriesMin = Math.max(0, this.#budget.entriesLeft * (1 - JOURNAL_SHARE));
+    const bytesMin = Math.max(0, this.#budget.bytesLeft * (1 - JOURNAL_SHARE));
     for (let index = 0; ;) {
       // Read the row for each chunk. During a pause, a checkpoint can move the entries, and retention can remove them.
       const row = tables.invocations.get(id);
       if (row === undefined || row.journalLength < CALLER_ENTRIES_MIN || index >= row.journalLength)
         return true;
-      if (this.#entriesLeft <= entriesMin || this.#bytesLeft <= bytesMin) return false;
+      if (this.#budget.entriesLeft <= entriesMin || this.#budget.bytesLeft <= bytesMin) return false;
       const { first, entries } = tables.journalPart(row, index);
       for (const entry of entries.slice(index - first)) {
         calls.see(entry);
-        this.#entriesLeft -= 1;
-        this.#bytesLeft -= entry.body.length;
+        this.#budget.entriesLeft -= 1;
+        this.#budget.bytesLeft -= entry.body.length;
         if (++index % STEP_ENTRIES === 0) await this.#engine.pause();
       }
       await this.#engine.pause();

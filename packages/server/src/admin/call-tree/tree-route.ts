@@ -22,9 +22,10 @@ import {
   type AdminAnswer,
   type AdminExchange,
 } from "../exchange.ts";
-import { requireInvocation } from "../invocations/invocation-lookup.ts";
+import { requireInvocationId } from "../invocations/invocation-lookup.ts";
 import { at, restartedAs, targetText, waitContextOf } from "../invocations/invocation-view.ts";
-import { callerOf, failureOf } from "./callee-ranker.ts";
+import { askOwners, type Part } from "../partitions/gather.ts";
+import { failureOf, TreeRows } from "./tree-rows.ts";
 import { TreeSelection, type Branch } from "./tree-selection.ts";
 
 const NODES_DEFAULT = 300;
@@ -42,15 +43,12 @@ export async function getCallTree(exchange: AdminExchange): Promise<AdminAnswer>
   const query = readQuery(exchange, "root", "limit");
   const isRoot = queryBoolean(query.root, "root");
   const limit = Math.max(1, queryCount(query.limit, "limit", NODES_DEFAULT, NODES_MAX));
-  const requested = requireInvocation(engine, param(exchange, "id"));
-  const { root, path, caller } = await climb(
-    engine,
-    requested,
-    isRoot ? 0 : Math.min(CALLERS_MAX, limit >> 1),
-  );
+  const requested = await requireInvocationId(engine, param(exchange, "id"));
+  const rows = new TreeRows(engine);
+  const { root, path, caller } = await climb(rows, requested, isRoot ? 0 : Math.min(CALLERS_MAX, limit >> 1));
   const nodes = await nodesOf(
     engine,
-    depthFirst({ branch: await new TreeSelection(engine, limit).select(root, path), depth: 0 }),
+    depthFirst({ branch: await new TreeSelection(engine, rows, limit).select(root, path), depth: 0 }),
   );
   if (nodes.length === 0) throw new HoldfastError("invocation-not-found", { invocationId: root });
   const isTruncated =
@@ -62,17 +60,16 @@ export async function getCallTree(exchange: AdminExchange): Promise<AdminAnswer>
 
 /** Follows up to `callersMax` callers. `path` leads from a callee of the root to the requested invocation. */
 async function climb(
-  engine: EngineAccess,
-  requested: Readonly<Invocation>,
+  rows: TreeRows,
+  requested: string,
   callersMax: number,
 ): Promise<Pick<CallTree, "root" | "caller"> & { readonly path: readonly string[] }> {
   const path: string[] = [];
-  for (let row = requested; ;) {
-    const id = callerOf(row);
+  for (let row = (await rows.get(requested)) ?? { id: requested, caller: undefined }; ;) {
+    const id: string | undefined = row.caller;
     // Ids that are derived from idempotency keys are reused after a purge, so callers can form a cycle.
     if (id === undefined || id === row.id || path.includes(id)) return { root: row.id, path };
-    await engine.pause();
-    const caller = engine.tables.invocations.get(id);
+    const caller = await rows.get(id);
     if (caller === undefined || path.length === callersMax)
       return { root: row.id, path, caller: { id, isRetained: caller !== undefined } };
     path.unshift(row.id);
@@ -98,25 +95,45 @@ function depthFirst(root: Placed): readonly Placed[] {
 
 /** Omits an invocation that has been removed since it was selected, together with its callees. */
 async function nodesOf(engine: EngineAccess, all: readonly Placed[]): Promise<readonly CallTreeNode[]> {
-  const { invocations } = engine.tables;
-  const statuses: Array<{ readonly id: string; readonly status: string }> = [];
-  for (const { branch } of all) {
-    await engine.pause();
-    // Running invocations are always in memory.
-    statuses.push({ id: branch.id, status: invocations.peek(branch.id)?.status ?? "" });
-  }
-  const context = await waitContextOf(engine, statuses);
+  const found = await askOwners(
+    engine,
+    all.map(({ branch }) => branch.id),
+    TREE_NODES,
+    {},
+  );
   const nodes = new Map<string, CallTreeNode>();
   for (const { branch, ...place } of all) {
-    await engine.pause();
-    const row = invocations.get(branch.id);
-    if (row === undefined || (place.parent !== undefined && !nodes.has(place.parent))) continue;
-    nodes.set(row.id, { ...invocationFields(context, row), ...place, ...omittedChildren(branch) });
+    const fields = found.get(branch.id);
+    if (fields === undefined || (place.parent !== undefined && !nodes.has(place.parent))) continue;
+    nodes.set(branch.id, { ...fields, ...place, ...omittedChildren(branch) });
   }
   return [...nodes.values()];
 }
 
-function invocationFields(context: WaitContext, row: Readonly<Invocation>): Omit<CallTreeNode, "depth"> {
+type NodeFields = Omit<CallTreeNode, "depth">;
+
+export const TREE_NODES: Part<{ readonly ids: readonly string[] }, ReadonlyMap<string, NodeFields>> = {
+  name: "admin.tree-nodes",
+  async run(engine, { ids }) {
+    const { invocations } = engine.tables;
+    const statuses: Array<{ readonly id: string; readonly status: string }> = [];
+    for (const id of ids) {
+      await engine.pause();
+      // Running invocations are always in memory.
+      statuses.push({ id, status: invocations.peek(id)?.status ?? "" });
+    }
+    const context = await waitContextOf(engine, statuses);
+    const nodes = new Map<string, NodeFields>();
+    for (const id of ids) {
+      await engine.pause();
+      const row = invocations.get(id);
+      if (row !== undefined) nodes.set(id, invocationFields(context, row));
+    }
+    return nodes;
+  },
+};
+
+function invocationFields(context: WaitContext, row: Readonly<Invocation>): NodeFields {
   const { target, result } = row;
   const reason = shortReason(context, row);
   const failure = failureOf(row);

@@ -9,11 +9,10 @@
  * invocation gets its turn. Distant callers therefore join the queue only when it is empty, nearest first.
  */
 
-import type { Invocation } from "@holdfast/engine";
-
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { CalleeRanker, callerOf } from "./callee-ranker.ts";
+import { CalleeRanker } from "./callee-ranker.ts";
 import { CalleeReader, type Callee, type Callees } from "./callees.ts";
+import type { TreeRow, TreeRows } from "./tree-rows.ts";
 
 /** The largest share of the limit that one caller can take in one round. */
 const ROUND_SHARE = 1 / 3;
@@ -36,6 +35,7 @@ export type Branch = {
 
 export class TreeSelection {
   readonly #engine: EngineAccess;
+  readonly #rows: TreeRows;
   readonly #limit: number;
   readonly #reader: CalleeReader;
   readonly #ranker: CalleeRanker;
@@ -43,11 +43,12 @@ export class TreeSelection {
   readonly #queue: Branch[] = [];
   #missingLeft = MISSING_MAX;
 
-  constructor(engine: EngineAccess, limit: number) {
+  constructor(engine: EngineAccess, rows: TreeRows, limit: number) {
     this.#engine = engine;
+    this.#rows = rows;
     this.#limit = limit;
     this.#reader = new CalleeReader(engine);
-    this.#ranker = new CalleeRanker(engine);
+    this.#ranker = new CalleeRanker(engine, rows);
   }
 
   /** `path` leads from a callee of `rootId` to the requested invocation. It must be shorter than the limit. */
@@ -91,25 +92,25 @@ export class TreeSelection {
 
   async #addCallees(branch: Branch, share: number): Promise<void> {
     const end = branch.children.length + share;
+    if (share > 0) await this.#rows.prefetch(branch.waiting.slice(-share).map(({ id }) => id));
     while (branch.children.length < end && this.#missingLeft > 0) {
       const callee = branch.waiting.pop();
       if (callee === undefined) return;
-      await this.#engine.pause();
-      const row = this.#engine.tables.invocations.get(callee.id);
+      const row = await this.#rows.get(callee.id);
       if (row === undefined) {
         branch.notRetained += 1;
         this.#missingLeft -= 1;
-      } else if (this.#belongsElsewhere(row, branch)) branch.shared += 1;
+      } else if (await this.#belongsElsewhere(row, branch)) branch.shared += 1;
       else this.#add(callee.id, branch);
     }
   }
 
   /** A shared callee belongs to the caller that created it, so that it keeps its place when the tree grows. */
-  #belongsElsewhere(callee: Readonly<Invocation>, branch: Branch): boolean {
+  async #belongsElsewhere(callee: TreeRow, branch: Branch): Promise<boolean> {
     if (this.#selected.has(callee.id)) return true;
-    const creator = callerOf(callee) ?? branch.id;
+    const creator = callee.caller ?? branch.id;
     if (creator === branch.id || !this.#selected.has(creator)) return false;
     // Without its journal, the creator cannot list the callee.
-    return (this.#engine.tables.invocations.get(creator)?.journalLength ?? 0) > 0;
+    return ((await this.#rows.get(creator))?.journalLength ?? 0) > 0;
   }
 }

@@ -4,10 +4,11 @@
  */
 
 import type { Invocation } from "@holdfast/engine";
-import type { BlockedBy, Blocker, InvocationReason, WaitInfo } from "@holdfast/protocol";
+import type { BlockedBy, Blocker, InvocationReason, InvocationSummary, WaitInfo } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { waitingFor } from "../../engine/waiting-for.ts";
+import { askOwner, type Part } from "../partitions/gather.ts";
 import { summaryOf, waitContextOf } from "./invocation-view.ts";
 
 /** The maximum number of invocations examined for one response. Some invocations wait for ten thousand others. */
@@ -57,6 +58,26 @@ async function chainFrom(engine: EngineAccess, first: readonly Next[]): Promise<
   return { text: sentenceOf(found), ...found };
 }
 
+type Link = {
+  readonly invocation: InvocationSummary;
+  readonly next: readonly Next[];
+  readonly urgency: number;
+};
+
+/** Returns undefined if the invocation has completed. */
+export const BLOCKER: Part<string, Link | undefined> = {
+  name: "admin.blocker",
+  async run(engine, id) {
+    await engine.pause();
+    const row = engine.tables.invocations.get(id);
+    if (row === undefined || row.status === "completed") return undefined;
+    const context = await waitContextOf(engine, [row]);
+    const waits = waitingFor(context, row);
+    const urgency = waits[0] === undefined ? 0 : URGENCY[waits[0].kind];
+    return { invocation: summaryOf(context, row), next: nextOf(engine, waits), urgency };
+  },
+};
+
 class ChainSearch {
   found: Chain | undefined;
   readonly #engine: EngineAccess;
@@ -66,30 +87,26 @@ class ChainSearch {
     this.#engine = engine;
   }
 
-  /** Searches depth first, which is needed to find every cycle. */
-  async follow(next: readonly Next[], path: readonly Blocker[]): Promise<void> {
+  /** Searches depth first, which is needed to find every cycle. Returns false if all of the invocations have completed. */
+  async follow(next: readonly Next[], path: readonly Blocker[]): Promise<boolean> {
+    let isBlocked = false;
     for (const { id, via } of next) {
-      if (this.found?.urgency === DEADLOCK) return;
+      if (this.found?.urgency === DEADLOCK) return true;
       const place = path.findIndex(({ invocation }) => invocation.id === id);
       if (place >= 0) this.#consider({ chain: path, circleFrom: place, urgency: DEADLOCK });
-      else await this.#visit(id, via, path);
+      if (place >= 0 || (await this.#visit(id, via, path))) isBlocked = true;
     }
+    return isBlocked;
   }
 
-  async #visit(id: string, via: Blocker["via"], path: readonly Blocker[]): Promise<void> {
-    if (this.#seen.has(id) || this.#seen.size >= SEEN_MAX) return;
+  async #visit(id: string, via: Blocker["via"], path: readonly Blocker[]): Promise<boolean> {
+    if (this.#seen.has(id) || this.#seen.size >= SEEN_MAX) return true;
     this.#seen.add(id);
-    await this.#engine.pause();
-    const row = this.#engine.tables.invocations.get(id);
-    if (row === undefined) return;
-    const context = await waitContextOf(this.#engine, [row]);
-    const invocation = summaryOf(context, row);
-    const waits = waitingFor(context, row);
-    const chain = [...path, { via, invocation }];
-    const next = nextOf(this.#engine, waits);
-    const [first] = waits;
-    if (next.length === 0) this.#consider({ chain, urgency: first === undefined ? 0 : URGENCY[first.kind] });
-    else await this.follow(next, chain);
+    const link = await askOwner(this.#engine, id, BLOCKER, id);
+    if (link === undefined) return false;
+    const chain = [...path, { via, invocation: link.invocation }];
+    if (!(await this.follow(link.next, chain))) this.#consider({ chain, urgency: link.urgency });
+    return true;
   }
 
   /** On a tie the first chain wins, because waits are ordered by likelihood. */
@@ -102,8 +119,9 @@ class ChainSearch {
 function nextOf({ tables }: EngineAccess, waits: readonly WaitInfo[]): readonly Next[] {
   if (waits[0]?.invocationId === undefined) return [];
   return waits.flatMap(({ kind, invocationId: id }) => {
-    const status = id === undefined ? undefined : tables.invocations.get(id)?.status;
-    if (id === undefined || status === undefined || status === "completed") return [];
+    if (id === undefined) return [];
+    const isLocal = tables.partitions.remoteOwnerOf(id) === undefined;
+    if (isLocal && (tables.invocations.get(id)?.status ?? "completed") === "completed") return [];
     return [{ id, via: kind === "lock" ? "key" : "call" }];
   });
 }

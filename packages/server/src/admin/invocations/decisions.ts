@@ -9,15 +9,17 @@ import {
   type DecisionInfo,
   type InvocationDetail,
   type OpenDecision,
-  type Page,
 } from "@holdfast/protocol";
+import type { InvocationPlace } from "@holdfast/storage";
 
 import { LISTED_LENGTH_MAX } from "../../base/shown-length.ts";
 import { waitingFor, type WaitContext } from "../../engine/waiting-for.ts";
 import { pathNotFound } from "../../http/request-path.ts";
 import { completeAwakeable, requireAwakeable } from "../../ingress/awakeables.ts";
 import { param, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
-import { findPage, type PageRequest } from "./invocation-search.ts";
+import { askAll, type Part } from "../partitions/gather.ts";
+import type { Run } from "../partitions/merge-runs.ts";
+import { findRun, pageOf, type PageRequest } from "./invocation-search.ts";
 import { summaryOf } from "./invocation-view.ts";
 
 const PAGE_DEFAULT = 50;
@@ -34,15 +36,20 @@ export async function listDecisions(exchange: AdminExchange): Promise<AdminAnswe
     limit: Math.max(1, queryCount(limit, "limit", PAGE_DEFAULT, PAGE_MAX)),
     cursor,
   };
-  const body: Page<OpenDecision> = await findPage(engine, request, (context, row) => {
-    const decisions = decisionsOf(context, row);
-    // Limit the number of waits in the summary. Every decision embeds the summary, so the response would otherwise grow
-    // quadratically.
-    const invocation = summaryOf(context, row, { lengthMax: LISTED_LENGTH_MAX, waitsMax: WAITS_MAX });
-    return decisions.map((decision) => ({ ...decision, invocation }));
-  });
-  return { body };
+  return { body: pageOf(await askAll(engine, DECISIONS, request), request) };
 }
+
+export const DECISIONS: Part<PageRequest, Run<InvocationPlace, OpenDecision>> = {
+  name: "admin.decisions",
+  run: (engine, request) =>
+    findRun(engine, request, (context, row) => {
+      const decisions = decisionsOf(context, row);
+      // Limit the number of waits in the summary. Every decision embeds the summary, so the response would otherwise grow
+      // quadratically.
+      const invocation = summaryOf(context, row, { lengthMax: LISTED_LENGTH_MAX, waitsMax: WAITS_MAX });
+      return decisions.map((decision) => ({ ...decision, invocation }));
+    }),
+};
 
 /** Returns the decision fields for the detail view of one invocation. */
 export function openDecisions(

@@ -8,12 +8,18 @@ import {
   type FailureGroupInfo,
   type FailureReport,
 } from "@holdfast/protocol";
-import type { FailureGroup, FoundFailures } from "@holdfast/storage";
+import {
+  mergeFailures,
+  type FailureGroup,
+  type FailureQuery,
+  type FoundFailures,
+  type InvocationCount,
+} from "@holdfast/storage";
 
 import { iso } from "../../base/shown-time.ts";
-import type { EngineAccess } from "../../engine/engine-access.ts";
 import { instant, invalid } from "../../http/json-request.ts";
 import { readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
+import { askAll, type Part } from "../partitions/gather.ts";
 import { bringUpToDate } from "./invocation-counts.ts";
 import { readQueryTags } from "./invocation-search.ts";
 
@@ -24,14 +30,28 @@ const PARTS = 24;
  */
 const LOOKED_MAX = 50_000;
 
+type OwnFailures = {
+  readonly isUpToDate: boolean;
+  readonly found: FoundFailures;
+  readonly counts: readonly InvocationCount[];
+};
+
+export const FAILURES: Part<FailureQuery, OwnFailures> = {
+  name: "admin.failures",
+  run: async (engine, query) => ({
+    isUpToDate: await bringUpToDate(engine),
+    found: await engine.store.findFailures(query),
+    counts: engine.store.countInvocations(),
+  }),
+};
+
 export async function getFailures(exchange: AdminExchange): Promise<AdminAnswer> {
   const { engine } = exchange;
   const query = readQuery(exchange, "after", "until", "service", "handler", "tags");
   const until = query.until === undefined ? engine.now() : instant(query.until, "until");
   const after = query.after === undefined ? until - DAY : instant(query.after, "after");
   if (after >= until) throw invalid('"after" must be before "until"', { field: "after" });
-  const isUpToDate = await bringUpToDate(engine);
-  const found = await engine.store.findFailures({
+  const all = await askAll(engine, FAILURES, {
     ...(query.service === undefined ? {} : { service: query.service }),
     ...(query.handler === undefined ? {} : { handler: query.handler }),
     ...readQueryTags(query.tags),
@@ -39,8 +59,16 @@ export async function getFailures(exchange: AdminExchange): Promise<AdminAnswer>
     until,
     parts: PARTS,
     limit: LOOKED_MAX,
+    ...(engine.partitions === undefined ? {} : { isWhole: true }),
   });
-  const beginning = new Beginning(engine, found);
+  const [own, other] = all;
+  const found =
+    own !== undefined && other === undefined ? own.found : mergeFailures(all.map((each) => each.found));
+  const beginning = new Beginning(
+    engine.tables,
+    found,
+    all.flatMap(({ counts }) => counts),
+  );
   const last = latestRelease(engine.tables);
   const body: FailureReport = {
     after: iso(after),
@@ -52,7 +80,7 @@ export async function getFailures(exchange: AdminExchange): Promise<AdminAnswer>
     ),
     ...(last === undefined ? {} : { lastDeployment: { id: last.deployment, at: iso(last.registeredAt) } }),
     ...(found.completeFrom > after ? { completeSince: iso(found.completeFrom) } : {}),
-    ...(isUpToDate ? {} : { isOld: true }),
+    ...(all.every(({ isUpToDate }) => isUpToDate) ? {} : { isOld: true }),
   };
   return { body };
 }
@@ -98,10 +126,10 @@ class Beginning {
    */
   readonly #alike: ReadonlyMap<string, readonly FailureGroup[]>;
 
-  constructor({ store, tables }: EngineAccess, { groups, completeFrom }: FoundFailures) {
+  constructor(tables: Tables, { groups, completeFrom }: FoundFailures, counts: readonly InvocationCount[]) {
     this.#tables = tables;
     this.#completeFrom = completeFrom;
-    for (const { service, handler, status, deployment } of store.countInvocations())
+    for (const { service, handler, status, deployment } of counts)
       if (status === "completed") add(this.#ran, `${service}/${handler}`, deployment);
     this.#alike = Map.groupBy(groups, messageOf);
   }

@@ -3,21 +3,37 @@
 import { setTimeout as wait } from "node:timers/promises";
 
 import type { InvocationColumns } from "@holdfast/engine";
-import { BY_TAG, COUNTED_BY, tagOf, type InvocationCount, type InvocationCounts } from "@holdfast/protocol";
-import { meets, present, TagTally, type CountedConditions, type TagCounts } from "@holdfast/storage";
+import {
+  BY_TAG,
+  COUNTED_BY,
+  HoldfastError,
+  tagOf,
+  type InvocationCount,
+  type InvocationCounts,
+} from "@holdfast/protocol";
+import {
+  meets,
+  mergeTagCounts,
+  present,
+  TagTally,
+  type CountedConditions,
+  type TagCounts,
+} from "@holdfast/storage";
 
 import { iso } from "../../base/shown-time.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { oneOf } from "../../http/json-request.ts";
 import { readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
+import { askAll, type Part } from "../partitions/gather.ts";
 import { tagName } from "../tag-name.ts";
-import { withWholeIds } from "./invocation-lookup.ts";
+import { resolveFilter } from "./invocation-lookup.ts";
 import {
   eachMatch,
   FILTER_NAMES,
   needsRow,
   readQueryFilter,
   withReasons,
+  type ReadFilter,
   type Wanted,
 } from "./invocation-search.ts";
 import { presentColumns } from "./present-reasons.ts";
@@ -31,6 +47,8 @@ type Group = { count: number; oldest: number; readonly services: Map<string, num
 
 /** The maximum number of services listed for each reason. */
 const SERVICES_MAX = 10;
+/** The maximum number of tag values that one partition sends to be merged. */
+const MERGED_VALUES_MAX = 50_000;
 
 /** The interval between checks that the store is still writable, in milliseconds. */
 const LOOK_MS = 500;
@@ -40,24 +58,14 @@ export async function getInvocationCounts(exchange: AdminExchange): Promise<Admi
   const { by: given, ...query } = readQuery(exchange, "by", ...FILTER_NAMES);
   if (given?.startsWith(BY_TAG) === true) {
     const name = tagName(given.slice(BY_TAG.length), "by");
-    const counts = await countByTag(engine, withWholeIds(engine, readQueryFilter(query)), name);
-    return { body: tagCountsOf(name, counts) };
+    const filter = await resolveFilter(engine, readQueryFilter(query));
+    return { body: tagCountsOf(name, await countAllByTag(engine, filter, name)) };
   }
   const by = oneOf(...COUNTED_BY)(given ?? "status", "by");
-  const filter = await withReasons(
-    engine,
-    withWholeIds(engine, readQueryFilter(query)),
-    by === "reason" || query.reason !== undefined,
-  );
+  const filter = await resolveFilter(engine, readQueryFilter(query));
   const groups = new Map<string, Group>();
-  await countInvocations(engine, filter, (columns, count, oldest) => {
-    const name = by === "handler" ? `${columns.service}/${columns.handler}` : columns[by];
-    const group = groups.get(name) ?? { count: 0, oldest, services: new Map<string, number>() };
-    groups.set(name, group);
-    group.count += count;
-    group.oldest = Math.min(group.oldest, oldest);
-    group.services.set(columns.service, (group.services.get(columns.service) ?? 0) + count);
-  });
+  for (const [name, { oldest, services }] of (await askAll(engine, GROUPS, { filter, by })).flat())
+    for (const [service, count] of services) addTo(groups, name, service, count, oldest);
   const items = [...groups]
     .filter(([, { count }]) => count > 0)
     .toSorted(([a, m], [b, n]) => n.count - m.count || (a < b ? -1 : 1));
@@ -74,6 +82,51 @@ export async function getInvocationCounts(exchange: AdminExchange): Promise<Admi
   return { body };
 }
 
+export const GROUPS: Part<{ readonly filter: ReadFilter; readonly by: CountedBy }, Array<[string, Group]>> = {
+  name: "admin.groups",
+  async run(engine, { filter, by }) {
+    const groups = new Map<string, Group>();
+    const wanted = await withReasons(engine, filter, by === "reason" || filter.reason !== undefined);
+    await countInvocations(engine, wanted, (columns, count, oldest) => {
+      const name = by === "handler" ? `${columns.service}/${columns.handler}` : columns[by];
+      addTo(groups, name, columns.service, count, oldest);
+    });
+    return [...groups];
+  },
+};
+
+function addTo(
+  groups: Map<string, Group>,
+  name: string,
+  service: string,
+  count: number,
+  oldest: number,
+): void {
+  const group = groups.get(name) ?? { count: 0, oldest, services: new Map<string, number>() };
+  groups.set(name, group);
+  group.count += count;
+  group.oldest = Math.min(group.oldest, oldest);
+  group.services.set(service, (group.services.get(service) ?? 0) + count);
+}
+
+export const TAG_COUNTS: Part<{ readonly filter: ReadFilter; readonly name: string }, TagCounts> = {
+  name: "admin.tag-counts",
+  run: (engine, { filter, name }) => countByTag(engine, filter, name, { valuesMax: MERGED_VALUES_MAX }),
+};
+
+/** Exact totals need every value of every partition, because a value can be rare in each partition but frequent overall. */
+async function countAllByTag(engine: EngineAccess, filter: ReadFilter, name: string): Promise<TagCounts> {
+  if (engine.partitions === undefined) return countByTag(engine, filter, name);
+  const all = await askAll(engine, TAG_COUNTS, { filter, name });
+  if (all.every(({ distinct, values }) => distinct === values.length)) return mergeTagCounts(all);
+  const what = `Counting by a tag that has more than ${MERGED_VALUES_MAX} values in one partition`;
+  throw new HoldfastError(
+    "partitions-unsupported",
+    { what },
+    { hint: "Narrow the filter, for example by time." },
+  );
+}
+
 function tagCountsOf(name: string, { total, distinct, values, without }: TagCounts): InvocationCounts {
   const groups = without === undefined ? values : [...values, without];
   const items = groups.map((group) => ({ ...group, oldest: iso(group.oldest) }));
@@ -84,11 +137,16 @@ function tagCountsOf(name: string, { total, distinct, values, without }: TagCoun
  * Counts the matching invocations by the values of a tag. The store counts in its own thread, unless the filter needs data
  * that the store does not have.
  */
-export async function countByTag(engine: EngineAccess, filter: Wanted, name: string): Promise<TagCounts> {
+export async function countByTag(
+  engine: EngineAccess,
+  filter: Wanted,
+  name: string,
+  options: { readonly valuesMax?: number } = {},
+): Promise<TagCounts> {
   const { tags = {}, ...rest } = filter;
   const conditions = filter.reason === undefined ? countedConditions(rest) : undefined;
   if (conditions !== undefined && (await bringUpToDate(engine)))
-    return engine.store.countByTag({ ...conditions, tags, name });
+    return engine.store.countByTag({ ...conditions, ...options, tags, name });
   const tally = new TagTally();
   for await (const matches of eachMatch(engine, filter)) {
     for (const { id } of matches) {
@@ -97,7 +155,7 @@ export async function countByTag(engine: EngineAccess, filter: Wanted, name: str
       if (row !== undefined) tally.add(tagOf(row.extras?.tags, name), row.createdAt);
     }
   }
-  return tally.counts();
+  return tally.counts(options.valuesMax);
 }
 
 function mostFirst(services: ReadonlyMap<string, number>): readonly string[] {

@@ -4,9 +4,8 @@ import type { Invocation } from "@holdfast/engine";
 import { HoldfastError, parseInvocationId } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import type { Procedure } from "../../engine/partition-calls.ts";
 import { wholeDeploymentId } from "../deployments/deployment-lookup.ts";
-import { gather } from "../partitions/gather.ts";
+import { askAll, askOwner, gather, type Part } from "../partitions/gather.ts";
 import type { ReadFilter } from "./invocation-search.ts";
 import { targetText } from "./invocation-view.ts";
 
@@ -30,13 +29,23 @@ export function requireInvocation(engine: EngineAccess, given: string): Readonly
 
 type Candidate = { readonly id: string; readonly target: string; readonly status: string };
 
-export const CANDIDATES: Procedure<string, readonly Candidate[]> = { name: "admin.candidates" };
+export const CANDIDATES: Part<string, readonly Candidate[]> = { name: "admin.candidates", run: candidatesOf };
+
+/** Returns the deployments that a partition's invocations refer to, including removed ones. */
+export const USED_DEPLOYMENTS: Part<undefined, readonly string[]> = {
+  name: "admin.used",
+  run: usedDeployments,
+};
+
+function usedDeployments({ store }: EngineAccess): readonly string[] {
+  return store.countInvocations().map((group) => group.deployment);
+}
 
 /**
  * Scans in id order, which is indexed. Finding the newest would require reading every row with this prefix, and the ids of
  * plain calls made within minutes of each other share a prefix.
  */
-export function candidatesOf({ tables }: EngineAccess, prefix: string): readonly Candidate[] {
+function candidatesOf({ tables }: EngineAccess, prefix: string): readonly Candidate[] {
   return tables.invocations
     .scan(prefix, `${prefix}\uffff`, CANDIDATES_SHOWN + 1)
     .map(([, { id, target, status }]) => ({ id, target: targetText(target), status }));
@@ -55,19 +64,46 @@ function onlyCandidate(prefix: string, candidates: readonly Candidate[]): string
 /** Expands an id prefix by searching all partitions. Any other text, and a prefix without a match, is left unchanged. */
 export async function resolveInvocationId(engine: EngineAccess, given: string): Promise<string> {
   if (engine.partitions === undefined || given.length >= ID_LENGTH || !PREFIX.test(given)) return given;
-  const found = (await gather(engine.partitions, CANDIDATES, given)).flat();
+  const found = (await gather<string, readonly Candidate[]>(engine.partitions, CANDIDATES, given)).flat();
   return found.length === 0 ? given : onlyCandidate(given, found);
+}
+
+export const WHOLE_ID: Part<string, string> = {
+  name: "admin.whole-id",
+  run: (engine, given) => requireInvocation(engine, given).id,
+};
+
+/** Like `requireInvocation`, but searches all partitions and returns only the id. */
+export async function requireInvocationId(engine: EngineAccess, given: string): Promise<string> {
+  const id = await resolveInvocationId(engine, given);
+  return askOwner(engine, id, WHOLE_ID, id);
 }
 
 /** Expands id prefixes to full ids. A prefix without a match is left unchanged, and matches nothing. */
 export function withWholeIds(engine: EngineAccess, filter: ReadFilter): ReadFilter {
   const { ids, caller, deployment } = filter;
-  const used = (): readonly string[] => engine.store.countInvocations().map((group) => group.deployment);
   return {
     ...filter,
     ...(ids === undefined ? {} : { ids: ids.map((id) => wholeInvocationId(engine, id)) }),
     ...(caller === undefined ? {} : { caller: wholeInvocationId(engine, caller) }),
-    ...(deployment === undefined ? {} : { deployment: wholeDeploymentId(engine.tables, deployment, used()) }),
+    ...(deployment === undefined
+      ? {}
+      : { deployment: wholeDeploymentId(engine.tables, deployment, usedDeployments(engine)) }),
+  };
+}
+
+/** Like `withWholeIds`, but searches all partitions. */
+export async function resolveFilter(engine: EngineAccess, filter: ReadFilter): Promise<ReadFilter> {
+  if (engine.partitions === undefined) return withWholeIds(engine, filter);
+  const { caller, deployment } = filter;
+  const ids: string[] = [];
+  for (const id of filter.ids ?? []) ids.push(await resolveInvocationId(engine, id));
+  const used = deployment === undefined ? [] : (await askAll(engine, USED_DEPLOYMENTS, undefined)).flat();
+  return {
+    ...filter,
+    ...(filter.ids === undefined ? {} : { ids }),
+    ...(caller === undefined ? {} : { caller: await resolveInvocationId(engine, caller) }),
+    ...(deployment === undefined ? {} : { deployment: wholeDeploymentId(engine.tables, deployment, used) }),
   };
 }
 

@@ -54,6 +54,7 @@ import {
   text,
   type Field,
 } from "../../http/json-request.ts";
+import { mergeRuns, type Run } from "../partitions/merge-runs.ts";
 import { tagName } from "../tag-name.ts";
 import { waitContextOf } from "./invocation-view.ts";
 import { presentColumns, reasonContextOf, type ReasonContext } from "./present-reasons.ts";
@@ -179,6 +180,28 @@ export async function findPage<Item>(
   request: PageRequest,
   show: Show<Item>,
 ): Promise<Page<Item>> {
+  return pageOf([await findRun(engine, request, show)], request);
+}
+
+/** Merges the results of `findRun` in all partitions. */
+export function pageOf<Item>(
+  runs: ReadonlyArray<Run<InvocationPlace, Item>>,
+  { limit, order = "newest" }: PageRequest,
+): Page<Item> {
+  return mergeRuns(
+    runs,
+    limit,
+    (a, b) => comparePlaces(order, a, b),
+    (place) => encodeCursor(order, place),
+  );
+}
+
+/** Returns this partition's rows for a page. */
+export async function findRun<Item>(
+  engine: EngineAccess,
+  request: PageRequest,
+  show: Show<Item>,
+): Promise<Run<InvocationPlace, Item>> {
   const { limit, cursor, order = "newest" } = request;
   const isByReason = request.filter.reason !== undefined || order.startsWith("reason ");
   const filter = await withReasons(engine, request.filter, isByReason);
@@ -199,20 +222,19 @@ export async function findPage<Item>(
     engine,
     shown.map(({ place: { id }, status }) => ({ id, status })),
   );
-  const items: Item[] = [];
+  const listed: Array<{ readonly place: InvocationPlace; readonly items: readonly Item[] }> = [];
   let next = complete.length > limit ? shown.at(-1)?.place : end;
   let bytes = 0;
   for (const [index, { place }] of shown.entries()) {
     const row = await matchingRow(engine, filter, place.id);
-    for (const item of row === undefined ? [] : show(context, row)) {
-      items.push(item);
-      bytes += JSON.stringify(item).length;
-    }
+    const items = row === undefined ? [] : show(context, row);
+    listed.push({ place, items });
+    for (const item of items) bytes += JSON.stringify(item).length;
     if (bytes < PAGE_BYTES_MAX || index === shown.length - 1) continue;
     next = place;
     break;
   }
-  return { items, ...(next === undefined ? {} : { nextCursor: encodeCursor(order, next) }) };
+  return { rows: listed, end: next };
 }
 
 /** A matching invocation, as of the time it was found. */

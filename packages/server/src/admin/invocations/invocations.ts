@@ -6,27 +6,30 @@ import {
   INVOCATION_SORTS,
   SORT_DIRECTIONS,
   usualDirection,
+  type Identity,
   type InvocationDetail,
   type InvocationSort,
   type InvocationSummary,
   type JournalEntryInfo,
   type Page,
 } from "@holdfast/protocol";
-import type { InvocationOrder } from "@holdfast/storage";
+import type { InvocationOrder, InvocationPlace } from "@holdfast/storage";
 
 import { invalid, oneOf } from "../../http/json-request.ts";
 import { sendBytes } from "../../http/response.ts";
 import { param, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
+import { askAll, type Part } from "../partitions/gather.ts";
+import { mergeByText, type Run } from "../partitions/merge-runs.ts";
 import { detailTo, shownTo } from "../payloads.ts";
 import { blockedBy } from "./blocking-chain.ts";
 import { openDecisions } from "./decisions.ts";
 import { extensionPayload } from "./extension-view.ts";
-import { requireInvocation, withWholeIds } from "./invocation-lookup.ts";
-import { FILTER_NAMES, findPage, readQueryFilter } from "./invocation-search.ts";
+import { requireInvocation, resolveFilter } from "./invocation-lookup.ts";
+import { FILTER_NAMES, findRun, pageOf, readQueryFilter, type PageRequest } from "./invocation-search.ts";
 import { detailOf, summaryOf, waitContextOf } from "./invocation-view.ts";
 import { journalPage, PAGE_ENTRIES_MAX } from "./journal-page.ts";
 import { decodeEntry } from "./journal-view.ts";
-import { findNextStarts } from "./next-starts.ts";
+import { NEXT_STARTS } from "./next-starts.ts";
 import { slotHolders } from "./slot-holders.ts";
 
 const PAGE_DEFAULT = 50;
@@ -42,21 +45,29 @@ export async function listInvocations(exchange: AdminExchange): Promise<AdminAns
     "order",
     ...FILTER_NAMES,
   );
-  const filter = withWholeIds(engine, readQueryFilter(query));
+  const filter = await resolveFilter(engine, readQueryFilter(query));
   const pageSize = Math.max(1, queryCount(limit, "limit", PAGE_DEFAULT, PAGE_MAX));
   const by = oneOf(...INVOCATION_SORTS)(sort ?? "created", "sort");
   if (by === "start") {
     oneOf("asc")(order ?? "asc", "order");
-    const page = await findNextStarts(engine, { filter, limit: pageSize, cursor });
+    const page = mergeByText(
+      await askAll(engine, NEXT_STARTS, { filter, limit: pageSize, cursor }),
+      pageSize,
+    );
     return { body: { ...page, items: page.items.map((item) => shownTo(exchange.operator, item)) } };
   }
-  const body: Page<InvocationSummary> = await findPage(
-    engine,
-    { filter, order: orderOf(by, order), limit: pageSize, cursor },
-    (context, row) => [shownTo(exchange.operator, summaryOf(context, row))],
-  );
-  return { body };
+  const request = { filter, order: orderOf(by, order), limit: pageSize, cursor, operator: exchange.operator };
+  return { body: pageOf(await askAll(engine, INVOCATIONS, request), request) };
 }
+
+export const INVOCATIONS: Part<
+  PageRequest & { readonly operator: Identity },
+  Run<InvocationPlace, InvocationSummary>
+> = {
+  name: "admin.invocations",
+  run: (engine, request) =>
+    findRun(engine, request, (context, row) => [shownTo(request.operator, summaryOf(context, row))]),
+};
 
 function orderOf(by: Exclude<InvocationSort, "start">, given: string | undefined): InvocationOrder {
   const direction = oneOf(...SORT_DIRECTIONS)(given ?? usualDirection(by), "order");

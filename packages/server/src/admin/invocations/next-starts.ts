@@ -4,10 +4,12 @@
  */
 
 import type { Invocation } from "@holdfast/engine";
-import type { InvocationSummary, Page } from "@holdfast/protocol";
+import type { InvocationSummary } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { invalid } from "../../http/json-request.ts";
+import type { Part } from "../partitions/gather.ts";
+import type { Run } from "../partitions/merge-runs.ts";
 import { matchingRow, withReasons, type PageRequest } from "./invocation-search.ts";
 import { summaryOf, waitContextOf } from "./invocation-view.ts";
 
@@ -18,27 +20,36 @@ const TIMERS_PER_TURN = 200;
  */
 const TIMERS_SEEN_MAX = 200_000;
 const ROWS_SEEN_MAX = 5_000;
-/** A cursor is the key of the last timer. */
+/** A cursor is the key of the last timer. With several partitions, which can have the same key, the partition follows. */
 const CURSOR = /^\d{16}-/;
 const END = "~";
 
-export async function findNextStarts(
+export const NEXT_STARTS: Part<Omit<PageRequest, "order">, Run<string, InvocationSummary>> = {
+  name: "admin.next-starts",
+  run: findNextStarts,
+};
+
+async function findNextStarts(
   engine: EngineAccess,
   { filter, limit, cursor }: Omit<PageRequest, "order">,
-): Promise<Page<InvocationSummary>> {
+): Promise<Run<string, InvocationSummary>> {
   if (cursor !== undefined && !CURSOR.test(cursor))
     throw invalid('"cursor" does not match the requested sort order', { field: "cursor" });
   const wanted = await withReasons(engine, filter);
   const found: Array<{ readonly key: string; readonly row: Readonly<Invocation> }> = [];
-  const page = async (nextCursor?: string): Promise<Page<InvocationSummary>> => {
+  const partition = engine.tables.partitions.placement?.partition;
+  const suffix = partition === undefined ? "" : `/${partition}`;
+  const page = async (end?: string): Promise<Run<string, InvocationSummary>> => {
     const context = await waitContextOf(engine, []);
-    const items = found.map(({ row }) => summaryOf(context, row));
-    return nextCursor === undefined ? { items } : { items, nextCursor };
+    const rows = found.map(({ key, row }) => ({ place: key + suffix, items: [summaryOf(context, row)] }));
+    return { rows, end: end === undefined ? undefined : end + suffix };
   };
-  let [last, rowsSeen] = [cursor ?? "", 0];
+  let [last = ""] = (cursor ?? "").split("/");
+  let from = last + suffix > (cursor ?? "") ? last : `${last}\u0000`;
+  let rowsSeen = 0;
   for (let seen = 0; seen < TIMERS_SEEN_MAX && rowsSeen < ROWS_SEEN_MAX; seen += TIMERS_PER_TURN) {
     await engine.pause();
-    const timers = engine.tables.timers.scan(`${last}\u0000`, END, TIMERS_PER_TURN);
+    const timers = engine.tables.timers.scan(from, END, TIMERS_PER_TURN);
     for (const [key, { kind, id }] of timers) {
       last = key;
       if (kind !== "start") continue;
@@ -49,6 +60,7 @@ export async function findNextStarts(
       found.push({ key, row });
     }
     if (timers.length < TIMERS_PER_TURN) return page();
+    from = `${last}\u0000`;
   }
   return page(last);
 }

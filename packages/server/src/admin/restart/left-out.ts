@@ -17,9 +17,17 @@ function wasStopped(row: Readonly<Invocation>): boolean {
   return row.cancelledInAttempt > 0 || (failure?.code === CONFLICT && STOPPED.has(failure.message));
 }
 
-/** Returns the reason if a restart would perform work that was cancelled or killed, and otherwise undefined. */
-export function* whyCalledOff(tables: Tables, id: string): Work<string | undefined> {
-  const seen = new Set([id]);
+/**
+ * Returns the reason if a restart would perform work that was cancelled or killed, and otherwise undefined. The search starts
+ * at `start`, and adds the callees that belong to other partitions to `remote`.
+ */
+export function* whyCalledOff(
+  tables: Tables,
+  id: string,
+  start: string = id,
+  remote: string[] = [],
+): Work<string | undefined> {
+  const seen = new Set([start]);
   for (const next of seen) {
     yield ROW_COST;
     const each = tables.invocations.get(next);
@@ -35,6 +43,7 @@ export function* whyCalledOff(tables: Tables, id: string): Work<string | undefin
       yield ROW_COST;
       const called = tables.invocations.get(callee);
       if (called !== undefined) seen.add(newestOf(tables, called).id);
+      else if (tables.partitions.remoteOwnerOf(callee) !== undefined) remote.push(callee);
     }
   }
   return undefined;
@@ -53,6 +62,10 @@ export class Sends {
   }
 
   *has(sender: string, id: string): Work<boolean> {
+    return (yield* this.of(sender)).has(id);
+  }
+
+  *of(sender: string): Work<ReadonlySet<string>> {
     let sent = this.#bySender.get(sender);
     if (sent === undefined) {
       const row = this.#tables.invocations.get(sender);
@@ -65,6 +78,6 @@ export class Sends {
       // The sender may be an invocation of another partition that has not been copied yet, or that lacks replies.
       if (row !== undefined && row.extras?.unconfirmed === undefined) this.#bySender.set(sender, sent);
     }
-    return sent.has(id);
+    return sent;
   }
 }

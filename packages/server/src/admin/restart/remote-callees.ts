@@ -29,7 +29,7 @@ export function withRemoteCallees<Result>(
 }
 
 /** Consecutive computations share their copies. */
-export class RemotePlanning {
+class RemotePlanning {
   readonly planner: Planner;
   readonly #engine: EngineAccess;
   readonly #copies: CopiedTables;

@@ -5,10 +5,12 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { HoldfastError } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
+import type { Procedure } from "../../engine/partition-calls.ts";
 import { invalid, list, required, text } from "../../http/json-request.ts";
 import { pathNotFound } from "../../http/request-path.ts";
-import { planBulk } from "../actions/bulk-plan.ts";
+import { graphFor, planBulk } from "../actions/bulk-plan.ts";
 import { param } from "../exchange.ts";
+import type { Operator } from "../operators.ts";
 import type { RestateAnswer, RestateExchange, RestateRoute } from "./exchange.ts";
 import {
   actionOf,
@@ -70,7 +72,6 @@ export function patchesInvocation(change: Change): RestateRoute {
  * callee if the change propagates to it from its caller, or if its restarted caller will call it again.
  */
 export async function changeMany(exchange: RestateExchange): Promise<RestateAnswer> {
-  const { engine } = exchange;
   const change = param(exchange, "change");
   if (!isChange(change)) throw pathNotFound(["internal", "invocations_batch_operations", change]);
   const { ids, options } = readRequest(
@@ -83,28 +84,47 @@ export async function changeMany(exchange: RestateExchange): Promise<RestateAnsw
   );
   if (ids.length > BATCH_MAX)
     throw invalid(`"invocation_ids" has ${ids.length} IDs; the maximum is ${BATCH_MAX}`);
-  const results = await changeAll(engine, ids, change, options);
+  const results = await changeAll(exchange, ids, change, options);
   // An invocation has no result of its own if the change propagated to it from its caller.
   const told = ids.map((id) => results.get(id) ?? id);
   return { body: { succeeded: told.filter((each) => !isFailed(each)), failed: told.filter(isFailed) } };
 }
 
+type ChangeRequest = {
+  readonly id: string;
+  readonly change: Change;
+  readonly options: ChangeOptions;
+  readonly operator: Operator;
+};
+
+/** Runs `changeOne` in the partition of the invocation. */
+export const CHANGE: Procedure<ChangeRequest, Changed> = { name: "admin.change" };
+
 async function changeAll(
-  engine: EngineAccess,
+  { engine, operator }: RestateExchange,
   ids: readonly string[],
   change: Change,
   options: ChangeOptions,
 ): Promise<ReadonlyMap<string, Changed>> {
   const results = new Map<string, Changed>();
-  const createdAt = (id: string): number => engine.tables.invocations.get(id)?.createdAt ?? 0;
-  let looked = 0;
-  const plan = await planBulk(new Set(ids.toSorted((a, b) => createdAt(a) - createdAt(b))), {
+  // Include cancelled invocations, because the request lists each id explicitly.
+  const rules = {
     engine,
     action: actionOf(change),
     repeat: false,
-    // Include cancelled invocations, because the request lists each id explicitly.
     includeCancelled: true,
     keepsSends: false,
+  };
+  const graph = await graphFor(new Set(ids), rules);
+  const createdAt = (id: string): number => graph.node(id)?.createdAt ?? 0;
+  const changeAtOwner = (id: string): Promise<Changed> => {
+    const owner = engine.tables.partitions.remoteOwnerOf(id);
+    if (owner === undefined || engine.partitions === undefined) return changeOne(engine, id, change, options);
+    return engine.partitions.call(owner, CHANGE, { id, change, options, operator });
+  };
+  let looked = 0;
+  const plan = await planBulk(new Set(ids.toSorted((a, b) => createdAt(a) - createdAt(b))), graph, {
+    ...rules,
     // Rejections are handled per invocation, when it is changed.
     isRefused: () => Promise.resolve(false),
     pause: () => (++looked % SLICE === 0 ? nextTurn() : undefined),
@@ -118,9 +138,7 @@ async function changeAll(
   const changeEach = async (some: readonly string[]): Promise<void> => {
     for (let at = 0; at < some.length; at += size) {
       const slice = some.slice(at, at + size);
-      await Promise.all(
-        slice.map(async (id) => results.set(id, await changeOne(engine, id, change, options))),
-      );
+      await Promise.all(slice.map(async (id) => results.set(id, await changeAtOwner(id))));
       await nextTurn();
     }
   };
@@ -131,7 +149,7 @@ async function changeAll(
   return results;
 }
 
-async function changeOne(
+export async function changeOne(
   engine: EngineAccess,
   id: string,
   change: Change,

@@ -1,0 +1,164 @@
+/** The relations between invocations that the plan of a bulk action depends on. */
+
+import { restartOf, usesRestateSdk, type Invocation, type Tables, type Work } from "@holdfast/engine";
+
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import { askOwner, askOwners, type Part } from "../partitions/gather.ts";
+import { newestOf } from "../restart/history.ts";
+import { Sends, whyCalledOff } from "../restart/left-out.ts";
+import { withPauses } from "../restart/pausing.ts";
+
+export type CallNode = {
+  readonly createdAt: number;
+  readonly isRun: boolean;
+  readonly hasIdempotencyKey: boolean;
+  /** The callers that are waiting for the result. */
+  readonly callers: readonly string[];
+  /** The invocation that called or sent this one. */
+  readonly source: string | undefined;
+  /** Like `source`, but for a restart, it is the source of the original invocation. */
+  readonly firstSource: string | undefined;
+  /** The newest invocation that replaced this one in a restart. */
+  readonly restart: string | undefined;
+  /** True if a kill also reaches the invocations that this one has sent, as it does with Restate's SDKs. */
+  readonly killsSends: boolean;
+};
+
+export type CallGraph = {
+  node(id: string): CallNode | undefined;
+  hasSent(sender: string, id: string): Work<boolean>;
+  whyCalledOff(id: string): Work<string | undefined>;
+};
+
+/** The facts that a plan needs besides the nodes. */
+type Needs = { readonly callers: boolean; readonly sends: boolean; readonly calledOff: boolean };
+type Ids = { readonly ids: readonly string[] };
+
+/** The number of invocations that are read with one request. */
+const BATCH = 200;
+
+/** Reads the current rows of the only partition. */
+export function localGraph(tables: Tables): CallGraph {
+  const sends = new Sends(tables);
+  return {
+    node: (id) => nodeOf(tables, id),
+    hasSent: (sender, id) => sends.has(sender, id),
+    whyCalledOff: (id) => whyCalledOff(tables, id),
+  };
+}
+
+function nodeOf({ invocations }: Tables, id: string): CallNode | undefined {
+  const row = invocations.get(id);
+  if (row === undefined) return undefined;
+  let first: Readonly<Invocation> | undefined = row;
+  while (first?.source.kind === "restart") first = invocations.get(first.source.id);
+  return {
+    createdAt: row.createdAt,
+    isRun: row.target.kind === "run",
+    hasIdempotencyKey: row.idempotencyKey !== undefined,
+    callers: row.waiters.filter(({ kind }) => kind === "call").map((waiter) => waiter.id),
+    source: row.source.kind === "invocation" ? row.source.id : undefined,
+    firstSource: first?.source.kind === "invocation" ? first.source.id : undefined,
+    restart: restartOf(row),
+    killsSends: row.status !== "completed" && usesRestateSdk(row),
+  };
+}
+
+export const CALL_NODES: Part<Ids, ReadonlyMap<string, CallNode | undefined>> = {
+  name: "admin.call-nodes",
+  async run(engine, { ids }) {
+    const nodes = new Map<string, CallNode | undefined>();
+    for (const id of ids) {
+      await engine.pause("urgent");
+      nodes.set(id, nodeOf(engine.tables, id));
+    }
+    return nodes;
+  },
+};
+
+export const SENT: Part<Ids, ReadonlyMap<string, ReadonlySet<string>>> = {
+  name: "admin.sent",
+  async run(engine, { ids }) {
+    const sends = new Sends(engine.tables);
+    const sent = new Map<string, ReadonlySet<string>>();
+    for (const id of ids) {
+      await engine.pause("urgent");
+      sent.set(id, await withPauses(engine, () => sends.of(id)));
+    }
+    return sent;
+  },
+};
+
+type CalledOff = { readonly reason: string | undefined; readonly remote: readonly string[] };
+
+/** Searches from `from`, which is the invocation `id` or one of its callees, up to the border of the partition. */
+export const CALLED_OFF: Part<{ readonly id: string; readonly from: string }, CalledOff> = {
+  name: "admin.called-off",
+  async run(engine, { id, from }) {
+    const { tables } = engine;
+    const callee = from === id ? undefined : tables.invocations.get(from);
+    const start = callee === undefined ? from : newestOf(tables, callee).id;
+    const remote: string[] = [];
+    return { reason: await withPauses(engine, () => whyCalledOff(tables, id, start, remote)), remote };
+  },
+};
+
+/** Copies the invocations and all of their upstream callers from their partitions. */
+export async function loadGraph(
+  engine: EngineAccess,
+  ids: ReadonlySet<string>,
+  needs: Needs,
+): Promise<CallGraph> {
+  const nodes = new Map<string, CallNode | undefined>();
+  const senders = new Set<string>();
+  const wanted = new Set(needs.callers ? ids : []);
+  await inBatches(wanted, async (batch) => {
+    for (const [id, node] of await askOwners(engine, batch, CALL_NODES, {})) {
+      nodes.set(id, node);
+      if (node === undefined) continue;
+      for (const above of [...node.callers, node.source, node.firstSource])
+        if (above !== undefined) wanted.add(above);
+      if (needs.sends && node.firstSource !== undefined) senders.add(node.firstSource);
+    }
+  });
+  const sent = new Map<string, ReadonlySet<string>>();
+  await inBatches(senders, async (batch) => {
+    for (const [id, sends] of await askOwners(engine, batch, SENT, {})) sent.set(id, sends);
+  });
+  const reasons = new Map<string, string>();
+  for (const id of needs.calledOff ? ids : []) {
+    await engine.pause("urgent");
+    const seen = new Set([id]);
+    for (const from of seen) {
+      const { reason, remote } = await askOwner(engine, from, CALLED_OFF, { id, from });
+      if (reason !== undefined) reasons.set(id, reason);
+      if (reason !== undefined) break;
+      for (const callee of remote) seen.add(callee);
+    }
+  }
+  return {
+    node: (id) => nodes.get(id),
+    hasSent: (sender, id) => known(sent.get(sender)?.has(id) === true),
+    whyCalledOff: (id) => known(reasons.get(id)),
+  };
+}
+
+/** `read` may add to `ids`. */
+async function inBatches(
+  ids: ReadonlySet<string>,
+  read: (batch: readonly string[]) => Promise<void>,
+): Promise<void> {
+  let batch: string[] = [];
+  let seen = 0;
+  for (const id of ids) {
+    batch.push(id);
+    if (++seen < ids.size && batch.length < BATCH) continue;
+    await read(batch);
+    batch = [];
+  }
+}
+
+function* known<Value>(value: Value): Work<Value> {
+  yield 0;
+  return value;
+}

@@ -1,0 +1,112 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { HoldfastError } from "@holdfast/protocol";
+import { object, TerminalError } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
+
+import { partitionedAdmin } from "../testing/partitioned-admin.ts";
+import { BULK_STEPS } from "./bulk-steps.ts";
+
+const box = object("box", {
+  wait: async (ctx, next: string | null) => {
+    try {
+      await (next === null ? ctx.awakeable().promise : ctx.call(box.wait, next, null));
+    } catch (error) {
+      throw next === null ? error : new TerminalError("the callee failed");
+    }
+  },
+  fail: async (ctx, next: string | null) => {
+    if (next !== null) await ctx.call(box.fail, next, null);
+    throw new TerminalError("out of stock");
+  },
+});
+
+async function serve(t) {
+  const served = await partitionedAdmin(t, [box]);
+  const finished = (id: string) =>
+    until(async () => {
+      const progress = await served.get(`/invocations/bulk/${id}`);
+      return progress.finished && progress;
+    });
+  const bulk = async (order) => finished((await served.post("/invocations/bulk", order)).id);
+  return { ...served, finished, bulk };
+}
+
+it("does not act on a callee together with its caller in another partition", async (t) => {
+  const { get, post, send, counted, bulk, keyIn } = await serve(t);
+  const caller = await send(`/box/${keyIn(1)}/fail`, keyIn(2));
+  await counted("result=failure", 2);
+  for (const dryRun of [true, false]) {
+    const { matched, done, leftOut } = await bulk({
+      action: "restart",
+      filter: { result: "failure" },
+      dryRun,
+    });
+    assert.deepEqual([matched, done, leftOut.length], [2, 1, 1]);
+    assert.match(leftOut[0].reason, new RegExp(`upstream caller ${caller}`));
+  }
+  await counted("result=failure", 4);
+
+  await send(`/box/${keyIn(2)}/wait`, keyIn(1));
+  await counted("reason=decision", 1);
+  const cancel = await bulk({ action: "cancel", filter: { handler: "wait" } });
+  assert.deepEqual([cancel.done, cancel.failedCount], [2, 0]);
+  await counted("handler=wait&status=completed", 2);
+  for (const { id } of (await get("/invocations?handler=wait")).items) {
+    assert.equal(
+      (await get(`/invocations/${id}`)).events.filter(({ kind }) => kind === "cancel-requested").length,
+      1,
+    );
+    assert.equal((await get(`/audit?contains=${id}`)).items[0].jobId, cancel.id);
+  }
+
+  // The caller fails because its callee was killed, so a restart would repeat work that an operator has stopped.
+  const failed = await send(`/box/${keyIn(1, "x")}/wait`, keyIn(2, "x"));
+  await counted("reason=decision", 1);
+  const [{ id: callee }] = (await get(`/invocations?caller=${failed}`)).items;
+  const batch = await post("/internal/invocations_batch_operations/kill", { invocation_ids: [callee] });
+  assert.deepEqual(batch, { succeeded: [callee], failed: [] });
+  await counted("handler=wait&status=completed", 4);
+  const { leftOut } = await bulk({ action: "restart", filter: { key: keyIn(1, "x") }, dryRun: true });
+  assert.match(leftOut[0].reason, new RegExp(`${callee}, which it called, was killed`));
+});
+
+it("performs each step once if a response is lost and partition 0 restarts", async (t) => {
+  const { get, post, send, counted, bulk, finished, keyIn, servers, stop, start, request, adminUrl } =
+    await serve(t);
+  for (const partition of [2, 2, 1, 0, 2]) await send(`/box/${keyIn(partition)}/fail`);
+  await counted("result=failure", 5);
+  assert.equal((await bulk({ action: "purge", filter: { service: "box" }, limit: 2, dryRun: true })).done, 2);
+  const { engine } = servers[2];
+  let lost = 0;
+  const loseResponses = () =>
+    engine.partitions.serve(BULK_STEPS, async (steps) => {
+      const results = await BULK_STEPS.run(engine, steps);
+      if (steps.entry === undefined) return results;
+      lost += 1;
+      throw new HoldfastError("outcome-unknown");
+    });
+  loseResponses();
+  const { id } = await post("/invocations/bulk", {
+    action: "restart",
+    filter: { result: "failure" },
+    repeat: true,
+  });
+  await until(() => lost > 0);
+  await stop(0);
+  engine.partitions.serve(BULK_STEPS, (steps) => BULK_STEPS.run(engine, steps));
+  await start(0);
+  const { done, failedCount, restarted } = await until(() => finished(id).catch(() => false));
+  assert.deepEqual([done, failedCount, restarted.length], [5, 0, 5]);
+  assert.equal((await get("/invocations/count")).total, 10);
+
+  // A job that waits for a partition can be stopped.
+  await counted("result=failure", 10);
+  lost = 0;
+  loseResponses();
+  const purge = await post("/invocations/bulk", { action: "purge", filter: { service: "box" } });
+  await until(() => lost > 0);
+  await request("DELETE", `${adminUrl}/invocations/bulk/${purge.id}`);
+  assert.notEqual((await finished(purge.id)).stopped, undefined);
+});

@@ -1,0 +1,113 @@
+/** Runs a bulk action in partition 0, for the invocations of all partitions. See `bulk-steps.ts` for their side. */
+
+import { HoldfastError } from "@holdfast/protocol";
+
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import type { ReadFilter } from "../invocations/invocation-search.ts";
+import { askAll, askOwner, byOwner, PATIENT, PING, RESPONSIVE } from "../partitions/gather.ts";
+import { compareTexts } from "../partitions/merge-runs.ts";
+import type { Job } from "./bulk-job.ts";
+import { BULK_MATCHES, BULK_STEPS, ENDINGS, type StepResult } from "./bulk-steps.ts";
+
+const PREVIEWS = 200;
+const RETRY_MS = 500;
+
+export class PartitionedJob {
+  readonly #engine: EngineAccess;
+  readonly #job: Job;
+  #previews: ReadonlyMap<string, StepResult> = new Map();
+  /** The matches that have not been previewed yet, oldest first. */
+  #ahead: Iterator<string, undefined> = [].values();
+
+  constructor(engine: EngineAccess, job: Job) {
+    this.#engine = engine;
+    this.#job = job;
+  }
+
+  /** Returns the matches with their statuses, oldest first. Beyond the limit, only the newest are kept. */
+  async find(filter: ReadFilter): Promise<ReadonlyMap<string, string>> {
+    const { limit } = this.#job.order;
+    const all = await this.retrying(() => askAll(this.#engine, BULK_MATCHES, { filter, limit }));
+    const newest = all
+      .flat()
+      .sort((a, b) => b.createdAt - a.createdAt || compareTexts(a.id, b.id))
+      .slice(0, limit);
+    const found = new Map(newest.reverse().map(({ id, status }) => [id, status]));
+    this.#job.progress.matched = found.size;
+    this.#ahead = found.keys();
+    return found;
+  }
+
+  /** Previews the matches in batches, so they must be requested in order. */
+  async preview(id: string): Promise<StepResult> {
+    if (!this.#previews.has(id)) {
+      const ids = [id];
+      for (let next = this.#ahead.next(); next.done !== true; next = this.#ahead.next())
+        if (next.value !== id && ids.push(next.value) === PREVIEWS) break;
+      const { request, dryRun } = this.#job.order;
+      const asked = byOwner(this.#engine, ids).map((own) =>
+        this.#ask(own, { request: { ...request, dryRun } }),
+      );
+      this.#previews = new Map((await Promise.all(asked)).flatMap((results) => [...results]));
+    }
+    return this.#previews.get(id) ?? {};
+  }
+
+  /** Performs a slice of the plan. If a partition fails, the results of the others are returned with the error. */
+  async perform(
+    ids: readonly string[],
+  ): Promise<{ readonly results: ReadonlyMap<string, StepResult>; readonly errors: readonly unknown[] }> {
+    const {
+      order: { request },
+      audit: entry,
+      progress,
+    } = this.#job;
+    const results = new Map<string, StepResult>();
+    const errors: unknown[] = [];
+    const run = async (own: readonly string[]): Promise<void> => {
+      try {
+        for (const [id, result] of await this.#ask(own, { request, entry })) results.set(id, result);
+      } catch (error) {
+        errors.push(error);
+      }
+    };
+    if (request.action !== "restart") await Promise.all(byOwner(this.#engine, ids).map(run));
+    // Restarts follow the order of the plan, because a restarted caller attaches to the newest run of a workflow.
+    else for (const id of ids) if (errors.length === 0 && progress.stopped === undefined) await run([id]);
+    return { results, errors };
+  }
+
+  #ask(
+    ids: readonly string[],
+    steps: Omit<Parameters<typeof BULK_STEPS.run>[1], "ids">,
+  ): Promise<ReadonlyMap<string, StepResult>> {
+    const [first = ""] = ids;
+    return this.retrying(async () => {
+      await askOwner(this.#engine, first, PING, undefined, RESPONSIVE);
+      return askOwner(this.#engine, first, BULK_STEPS, { ...steps, ids }, PATIENT);
+    });
+  }
+
+  /** Waits for partitions that are unavailable, unless the job is a dry run or has been stopped. */
+  async retrying<Output>(ask: () => Promise<Output>): Promise<Output> {
+    const { order, progress } = this.#job;
+    for (;;) {
+      try {
+        return await ask();
+      } catch (error) {
+        if (
+          !(error instanceof HoldfastError) ||
+          !(ENDINGS.has(error.code) || error.code === "partition-unavailable")
+        )
+          throw error;
+        if (order.dryRun || progress.stopped !== undefined)
+          throw ENDINGS.has(error.code)
+            ? new HoldfastError("partition-unavailable", {}, { message: "A partition has stopped" })
+            : error;
+      }
+      // This record is rejected if this partition has stopped. Its next leader then resumes the job.
+      await this.#engine.propose({ kind: "keep-documents" }, []);
+      await this.#engine.delay(RETRY_MS);
+    }
+  }
+}

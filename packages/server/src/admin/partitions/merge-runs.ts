@@ -1,0 +1,60 @@
+/**
+ * Merges the pages of several partitions. All partitions sort by the same total order, so one position in that order is a
+ * cursor for all of them.
+ */
+
+import type { Page } from "@holdfast/protocol";
+
+import { PAGE_BYTES_MAX } from "../../base/shown-length.ts";
+
+/** The sorted rows of one partition. If `end` is set, the partition may have more rows after that position. */
+export type Run<Place, Item> = {
+  readonly rows: ReadonlyArray<{ readonly place: Place; readonly items: readonly Item[] }>;
+  readonly end: Place | undefined;
+};
+
+export function mergeRuns<Place, Item>(
+  runs: ReadonlyArray<Run<Place, Item>>,
+  limit: number,
+  compare: (a: Place, b: Place) => number,
+  cursorOf: (place: Place) => string,
+): Page<Item> {
+  // The merged list is complete only up to the earliest end.
+  const [end] = runs.flatMap((run) => (run.end === undefined ? [] : [run.end])).toSorted(compare);
+  const complete = runs
+    .flatMap(({ rows }) => rows)
+    .filter(({ place }) => end === undefined || compare(place, end) <= 0)
+    .toSorted((a, b) => compare(a.place, b.place));
+  let bytes = 0;
+  const shown = complete.slice(0, limit).filter(({ items }) => {
+    const fits = bytes < PAGE_BYTES_MAX;
+    // A single run already fits.
+    if (fits && runs.length > 1) bytes += JSON.stringify(items).length;
+    return fits;
+  });
+  const next = shown.length < complete.length ? shown.at(-1)?.place : end;
+  const items = shown.flatMap((row) => row.items);
+  return next === undefined ? { items } : { items, nextCursor: cursorOf(next) };
+}
+
+/** Merges runs whose positions are strings, which also serve as cursors. */
+export function mergeByText<Item>(runs: ReadonlyArray<Run<string, Item>>, limit: number): Page<Item> {
+  return mergeRuns(runs, limit, compareTexts, String);
+}
+
+/** Merges pages whose cursor is the position of their last item. */
+export function mergePages<Item>(
+  pages: ReadonlyArray<Page<Item>>,
+  limit: number,
+  placeOf: (item: Item) => string,
+): Page<Item> {
+  const runs = pages.map(({ items, nextCursor: end }) => ({
+    rows: items.map((item) => ({ place: placeOf(item), items: [item] })),
+    end,
+  }));
+  return mergeByText(runs, limit);
+}
+
+export function compareTexts(a: string, b: string): number {
+  return a === b ? 0 : a < b ? -1 : 1;
+}

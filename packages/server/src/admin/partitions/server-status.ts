@@ -1,0 +1,83 @@
+/** Combines the health reports and the metrics of all partitions. Both report a partition that does not respond. */
+
+import type { HealthInfo, PartitionInfo } from "@holdfast/protocol";
+
+import type { PartitionCalls, Procedure } from "../../engine/partition-calls.ts";
+import { sample, type Sample } from "../../metrics/sample.ts";
+import type { Problem } from "../problems.ts";
+import { RESPONSIVE, sumOf } from "./gather.ts";
+
+/** The health report of one partition, and the IDs of the deployments that it cannot reach. */
+export type OwnHealth = { readonly info: HealthInfo; readonly unreachable: readonly string[] };
+
+export const HEALTH: Procedure<undefined, OwnHealth> = { name: "admin.health" };
+export const SAMPLES: Procedure<undefined, readonly Sample[]> = { name: "admin.samples" };
+
+const UNAVAILABLE = "partition-unavailable";
+const NO_POSITIONS = { appliedPosition: 0, durablePosition: 0, checkpointPosition: 0 };
+
+/** `own` is the report of partition 0, which has the fields that concern the whole server. */
+export async function healthOfAll(partitions: PartitionCalls, own: HealthInfo): Promise<HealthInfo> {
+  const results = await partitions.callAll(HEALTH, undefined, RESPONSIVE);
+  const reports = results.map((result) => (result.status === "fulfilled" ? result.value : undefined));
+  const infos = reports.flatMap((report) => report?.info ?? []);
+  const disks = infos.flatMap(({ disk }) => disk ?? []);
+  const isWell = reports.every((report) => report?.info.status === "ok");
+  const disk = {
+    usedBytes: sumOf(disks, ({ usedBytes }) => usedBytes),
+    logBytes: sumOf(disks, ({ logBytes }) => logBytes),
+    freeBytes: Math.min(...disks.map(({ freeBytes }) => freeBytes)),
+  };
+  return {
+    ...own,
+    status: isWell || own.status === "failed" ? own.status : "degraded",
+    partitions: reports.map((report, id): PartitionInfo => ({
+      status: "unavailable",
+      ...NO_POSITIONS,
+      ...report?.info.partitions[0],
+      id,
+    })),
+    runningAttempts: sumOf(infos, ({ runningAttempts }) => runningAttempts),
+    deployments: {
+      total: own.deployments.total,
+      unreachable: new Set(reports.flatMap((report) => report?.unreachable ?? [])).size,
+    },
+    memory: { residentBytes: sumOf(infos, ({ memory }) => memory.residentBytes) },
+    ...(disks.length === 0 ? {} : { disk }),
+    problems: [
+      ...reports.flatMap((report, id) => (report === undefined ? [unavailable(id)] : [])),
+      ...mergeProblems(reports.map((report) => report?.info.problems ?? [])),
+    ],
+  };
+}
+
+function unavailable(partition: number): Problem {
+  const message =
+    `Partition ${partition} does not respond, so its invocations and keys are unavailable. ` +
+    "Check the server log for the reason";
+  return { code: UNAVAILABLE, message, partition };
+}
+
+/** Lists each problem once, and names its partitions unless all of them have it. */
+function mergeProblems(byPartition: ReadonlyArray<readonly Problem[]>): Problem[] {
+  const merged = new Map<string, { readonly problem: Problem; readonly ids: number[] }>();
+  for (const [id, problems] of byPartition.entries())
+    for (const problem of problems)
+      merged.set(problem.message, { problem, ids: [...(merged.get(problem.message)?.ids ?? []), id] });
+  return [...merged.values()].map(({ problem, ids }) => {
+    if (ids.length === byPartition.length || problem.partition !== undefined) return problem;
+    const where = `${ids.length === 1 ? "Partition" : "Partitions"} ${ids.join(", ")}`;
+    return { ...problem, message: `${where}: ${problem.message}` };
+  });
+}
+
+export async function samplesOfAll(partitions: PartitionCalls): Promise<readonly Sample[]> {
+  const results = await partitions.callAll(SAMPLES, undefined, RESPONSIVE);
+  return results.flatMap((result, partition) => {
+    const samples =
+      result.status === "fulfilled"
+        ? [...result.value, sample("holdfast_partition_up", 1)]
+        : [sample("holdfast_problems", 1, UNAVAILABLE), sample("holdfast_partition_up", 0)];
+    return samples.map((each) => ({ ...each, partition }));
+  });
+}
