@@ -16,6 +16,12 @@ const box = object("box", {
       throw next === null ? error : new TerminalError("the callee failed");
     }
   },
+  sendAndFail: async (ctx, next: string) => {
+    await ctx.send(box.fail, next, null);
+    await ctx.run("charge", () => {
+      throw new TerminalError("declined");
+    });
+  },
   fail: async (ctx, next: string | null) => {
     if (next !== null) await ctx.call(box.fail, next, null);
     throw new TerminalError("out of stock");
@@ -109,4 +115,20 @@ it("performs each step once if a response is lost and partition 0 restarts", asy
   await until(() => lost > 0);
   await request("DELETE", `${adminUrl}/invocations/bulk/${purge.id}`);
   assert.notEqual((await finished(purge.id)).stopped, undefined);
+});
+
+it("restarts a failed send together with its sender, and previews moves in every partition", async (t) => {
+  const { send, counted, bulk, keyIn } = await serve(t);
+  await send(`/box/${keyIn(1)}/sendAndFail`, keyIn(2));
+  await counted("result=failure", 2);
+  const restart = { action: "restart", filter: { result: "failure" }, dryRun: true };
+  assert.equal((await bulk(restart)).leftOutCount, 1);
+  // A restart from the failed step does not repeat the send.
+  const kept = await bulk({ ...restart, fromCommand: "failed" });
+  assert.deepEqual([kept.done, kept.leftOutCount], [2, 0]);
+
+  for (const partition of [0, 1, 2]) await send(`/box/${keyIn(partition)}/wait`);
+  await counted("reason=decision", 3);
+  const move = await bulk({ action: "move", deployment: "latest", filter: { handler: "wait" } });
+  assert.deepEqual([move.done, move.failedCount, move.leftOutCount], [0, 0, 3]);
 });
