@@ -40,7 +40,7 @@ import type { RowWrite } from "./store/store.ts";
 export { GrowthError };
 
 /** The rate at which one core copies and verifies a store of small rows. */
-const BYTES_PER_SECOND = 5 * 1024 * 1024;
+const BYTES_PER_SECOND = 2 * 1024 * 1024;
 
 export type GrowthOptions = {
   /** Called before any partition is created. */

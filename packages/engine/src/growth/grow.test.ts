@@ -9,13 +9,16 @@ import { BinaryWriter } from "../codec/binary.ts";
 import { decodeRecords, encodeRecord } from "../codec/record-codec.ts";
 import { evenLayout, partitionOfId, partitionOfPlace, placeOf, type Layout } from "../placement.ts";
 import type { LogRecord, RecordBody } from "../record.ts";
+import { pendingCounts } from "../rules/limit-reports.ts";
 import { isSlice } from "../rules/slices.ts";
 import { splitObjectKey, Tables, timerDue } from "../tables/tables.ts";
 import { playHistory } from "../testing/any-history.ts";
 import { rowsUnder } from "../testing/dump.ts";
+import { service } from "../testing/handlers.ts";
 import { MemoryRows } from "../testing/memory-rows.ts";
 import { ratesHistory } from "../testing/rates-history.ts";
 import { streamsHistory } from "../testing/streams-history.ts";
+import { World } from "../testing/world.ts";
 import { growPartitions, type OldPartition } from "./grow.ts";
 import { allWrites } from "./settled-rows.ts";
 
@@ -80,7 +83,7 @@ function assertKept(before: Tables, { layout, sources }: Grown): void {
 }
 
 /** Kills invocations one by one, and asserts that every waiting one gets its turn. Returns early after `kills` of them. */
-function finish({ layout, sources }: Grown, kills: number): Grown {
+function finish({ layout, sources }: Grown, kills: number, removed: readonly string[] = []): Grown {
   const partitions = sources.map(load);
   const logs = sources.map((): LogRecord[] => []);
   const apply = (number: number, body: RecordBody): void => {
@@ -91,6 +94,7 @@ function finish({ layout, sources }: Grown, kills: number): Grown {
   };
   const step = (number: number): boolean => {
     const { timers, meta, partitions: links } = partitions[number].tables;
+    for (const record of pendingCounts(partitions[number].tables)) apply(number, record);
     const keys = [...timers.all()].filter(([key, { kind }]) => isSlice(kind) && timerDue(key) <= meta.now);
     if (keys.length > 0) apply(number, { kind: "timers-fired", keys: keys.map(([key]) => key) });
     const sender = links.others.find(
@@ -102,11 +106,17 @@ function finish({ layout, sources }: Grown, kills: number): Grown {
     apply(number, { kind: "receive", from: sender, first, messages, acknowledged: 0 });
     return true;
   };
-  const patterns = [...partitions[0].tables.limitRules.keys()];
+  for (const [number, { tables }] of partitions.entries())
+    apply(number, { kind: "engine-started", epoch: 2, settings: tables.settings });
+  const patterns = kills === Infinity ? [...partitions[0].tables.limitRules.keys()] : removed;
   const changes = patterns.map((pattern) => ({ pattern, rule: undefined, expectedVersion: -1 }));
-  if (kills === Infinity) apply(0, { kind: "change-limit-rules", changes });
-  for (let killed = 0; killed < kills; killed++) {
+  if (patterns.length > 0) apply(0, { kind: "change-limit-rules", changes });
+  const settle = (): void => {
     while (partitions.map((_, number) => step(number)).includes(true));
+  };
+  settle();
+  for (let killed = 0; killed < kills; killed++) {
+    settle();
     const live = partitions
       .flatMap(({ tables }) => [...tables.invocations.all()])
       .filter(([, row]) => row.status !== "completed");
@@ -143,3 +153,30 @@ test("random histories grow twice, keep their data, and then finish", async () =
   );
   await fc.assert(property, { numRuns: Number(process.env["HOLDFAST_HISTORIES"] ?? 10), endOnFailure: true });
 });
+
+for (const [name, limit] of [
+  ["concurrency limit", { concurrency: 2 }],
+  ["rate limit, whose burst was partly used,", { rate: { limit: 1, periodMs: 86_400_000, burst: 5 } }],
+] as const)
+  test(`a service's ${name} holds for all partitions together after each growth`, async () => {
+    const records: LogRecord[] = [];
+    const world = new World({
+      services: [service("mail", ["send"])],
+      watcher: { applied: (record) => records.push(record) },
+    });
+    const rule = { ...limit, description: "", disabled: false };
+    world.must({
+      kind: "change-limit-rules",
+      changes: [{ pattern: "handler:mail/*", rule, expectedVersion: -1 }],
+    });
+    for (let count = 0; count < 3; count++) world.must({ kind: "kill", id: world.invoke("mail/send") });
+    world.must({
+      kind: "change-limit-rules",
+      changes: [{ pattern: "*", rule: { ...rule, rate: undefined, concurrency: 0 }, expectedVersion: -1 }],
+    });
+    for (let count = 0; count < 12; count++) world.invoke("mail/send", { scope: `s${count}` });
+    let grown: Grown = { layout: evenLayout(1), sources: [{ rows: new MemoryRows(), records }] };
+    grown = finish(await grow(finish(await grow(grown, 2), 0), 4), 0, ["*"]);
+    const rows = grown.sources.flatMap((source) => [...load(source).tables.invocations.all()]);
+    assert.equal(rows.filter(([, { status }]) => status === "running").length, 2);
+  });

@@ -1,6 +1,6 @@
 /** Assigns each row of one old partition to new partitions. A row of an unknown kind is rejected, so none is lost. */
 import { must } from "../assert.ts";
-import { jsonCodec } from "../codec/event-codec.ts";
+import { BATCH_CODEC, jsonCodec } from "../codec/event-codec.ts";
 import { decodeInvocation, encodeInvocation } from "../codec/invocation-codec.ts";
 import { chunkKey } from "../codec/journal-codec.ts";
 import {
@@ -13,12 +13,13 @@ import {
   encodeJsonRow,
 } from "../codec/row-codec.ts";
 import { STREAM_CODEC } from "../codec/sequence-codec.ts";
-import type { EventWaiterRow, TopicRow } from "../event-rows.ts";
+import type { BatchRow, EventWaiterRow, TopicRow } from "../event-rows.ts";
 import { partitionOfId, partitionOfPlace, placeOf, type Layout } from "../placement.ts";
 import type { HandlerOutcomes } from "../release-rows.ts";
 import type { Debt, Invocation, TimerRow } from "../rows.ts";
 import { groupKeyOf } from "../rules/call-groups.ts";
 import { setExtras } from "../rules/fold.ts";
+import { queueingOf } from "../rules/limit-rules.ts";
 import { placeOfStream } from "../rules/remote-streams.ts";
 import { columnsOf } from "../tables/invocation-table.ts";
 import type { CheckpointWrite } from "../tables/packed-writes.ts";
@@ -93,6 +94,7 @@ export class Split {
       const { id, topic } = WAITER.decode(value);
       this.#count(this.#ofId(id), topic);
     }
+    for (const [, value] of rows.all("meta", "batches/")) this.#placeBatch(BATCH_CODEC.decode(value));
     const tables: Record<string, (key: string, value: Uint8Array) => Copies> = {
       objects: (key, value) => this.#object(key, value),
       // The other inboxes are limit queues and the backlog.
@@ -147,6 +149,15 @@ export class Split {
       );
     layout.exceptions[row.id] = to;
     return to;
+  }
+
+  /** A batch of events already has the ID of its future invocation, which must be with its key or group. */
+  #placeBatch({ id, target }: BatchRow): void {
+    const { layout, tables } = this.#old;
+    const group = groupKeyOf({ target, extras: { queueing: queueingOf(tables, target, undefined) ?? {} } });
+    const place = placeOf(layout, target) ?? group;
+    const to = place === undefined ? this.#ofId(id) : partitionOfPlace(layout, place);
+    if (to !== partitionOfId(layout, id)) layout.exceptions[id] = to;
   }
 
   #homeOf(row: Readonly<Invocation>): number {
