@@ -68,6 +68,7 @@ export function writeLayout(directory: string, layout: StoredLayout): void {
     flush: true,
   });
   moveIntoPlace(directory, path);
+  if (!existsSync(join(directory, STORE_FILE))) writePlaceholder(directory);
 }
 
 function moveIntoPlace(directory: string, path: string): void {

@@ -29,13 +29,7 @@ import { EmbeddedLog } from "../log/embedded-log.ts";
 import { NONCE_BYTES } from "../log/frame.ts";
 import { NodeDisk } from "../log/node-disk.ts";
 import { encodeSegmentHeader, SEGMENT_HEADER_BYTES, segmentFileName } from "../log/segment.ts";
-import {
-  generationName,
-  LAYOUT_FILE,
-  partitionDirectories,
-  writeLayout,
-  writePlaceholder,
-} from "../partition-layout.ts";
+import { generationName, LAYOUT_FILE, partitionDirectories, writeLayout } from "../partition-layout.ts";
 import { SqliteStore } from "../store/sqlite-store.ts";
 import { BACKUP_GENERATION, BackupDamagedError, unpackBackup, type BackupManifest } from "./archive.ts";
 
@@ -132,7 +126,6 @@ function layOut(work: string, { layout }: BackupManifest): string[] {
   const paths = partitionDirectories(work, stored);
   const missing = paths.findIndex((path) => !existsSync(path));
   if (missing >= 0) throw new BackupDamagedError(`The backup is damaged: partition ${missing} is missing`);
-  writePlaceholder(work);
   writeLayout(work, stored);
   return paths;
 }
