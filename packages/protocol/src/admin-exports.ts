@@ -77,6 +77,7 @@ export type {
 } from "./admin/state.ts";
 export {
   JOURNALS_END,
+  checkGroupName,
   CheckTally,
   type CheckedInvocation,
   type CheckGroup,

@@ -157,16 +157,7 @@ export class CheckTally {
   }
 
   #addFinding(invocation: CheckedInvocation, finding: Finding): void {
-    const { service, handler, kind, cause, at = "", place, reason } = finding;
-    // Ignore digits when grouping, because steps in a loop often have a number in their name.
-    const name = JSON.stringify([
-      service,
-      handler,
-      kind,
-      cause,
-      place,
-      `${at} ${reason}`.replace(/\d+/g, ""),
-    ]);
+    const name = checkGroupName(finding);
     const group: Gathered = this.#groups.get(name) ?? {
       ...finding,
       count: 0,
@@ -237,6 +228,12 @@ class ScheduleTally {
       otherServices: Object.fromEntries(this.otherServices),
     };
   }
+}
+
+/** Returns the name that all findings of one group share. */
+export function checkGroupName({ service, handler, kind, cause, at = "", place, reason }: Finding): string {
+  // Ignore digits when grouping, because steps in a loop often have a number in their name.
+  return JSON.stringify([service, handler, kind, cause, place, `${at} ${reason}`.replace(/\d+/g, "")]);
 }
 
 function findingOf({ service, handler }: Subject, verdict: Verdict & Objection): Finding {

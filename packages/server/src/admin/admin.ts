@@ -72,6 +72,7 @@ import { deleteTag, listTags, putTags } from "./tags.ts";
 import { rollBackService } from "./versions/roll-back.ts";
 import { RollBacks, type RollBackDeps } from "./versions/roll-backs.ts";
 import { getUnserved, listSinceNames } from "./versions/routes.ts";
+import { serveVersionJobs } from "./versions/version-jobs.ts";
 
 /** Responses for paths with these prefixes may be streamed, which only Node's HTTP server supports. */
 export const STREAMED_PATHS: readonly string[] = ["/backup", "/changes", "/journals", "/services/"];
@@ -201,6 +202,7 @@ export function createAdmin(
     onDefect,
   };
   resumeRestarts(engine, onDefect);
+  serveVersionJobs(engine, settings);
   servePartition({ ...scope, engine });
   const identify = identifier(settings.token, settings.tokens ?? []);
   return (req, res) => {

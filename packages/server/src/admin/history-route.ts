@@ -33,7 +33,12 @@ export async function getHistory(exchange: AdminExchange): Promise<undefined> {
   const { history } = exchange.settings;
   if (history === undefined)
     throw new HoldfastError("not-found", {}, { message: "This engine does not record history" });
-  sendBytes(exchange.res, 200, "application/json", await encode(await history.read(query), exchange.engine));
+  sendBytes(
+    exchange.res,
+    200,
+    "application/json",
+    await encode(await history.read(query, "all"), exchange.engine),
+  );
 }
 
 /** Encodes one series at a time, because a month of history can have a million points. */

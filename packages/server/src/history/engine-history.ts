@@ -20,12 +20,14 @@ import {
 import type { Clock } from "../base/clock.ts";
 import type { DiskUse } from "../base/disk-use.ts";
 import type { Engine } from "../engine/engine.ts";
+import { serveJob, serveStream } from "../engine/partition-jobs.ts";
 import type { HandlerMeter } from "../metrics/handler-meters.ts";
 import { LatestDurations, type Durations } from "../metrics/latest-durations.ts";
 import { backlogMarkChanges, readBacklogMark } from "./backlog-mark.ts";
 import { NAME_LENGTH_MAX, selectorOf, seriesInfo, type HistoryQuery } from "./history-query.ts";
 import { FINE_MS, History } from "./history.ts";
 import type { SeriesName } from "./interval.ts";
+import { INTERVALS, ownIntervals, readEverywhere, STATUS } from "./merged-history.ts";
 import { releaseMarks } from "./release-marks.ts";
 import type { Selector } from "./series-reader.ts";
 import { LIVE, startOf } from "./tiers.ts";
@@ -56,6 +58,7 @@ export class EngineHistory {
   /** The time of the last backlog sample, which is the start of a ten-second interval. */
   #backlogAt: number;
   readonly #startedAt: number;
+  readonly #closing = new AbortController();
   #diskAt = -Infinity;
   #stop: (() => void) | undefined;
 
@@ -76,17 +79,32 @@ export class EngineHistory {
     engine.meters.takeSteps();
     engine.meters.signal.listener = (at) => this.#beforeChange(at);
     this.#wait();
+    const { signal } = this.#closing;
+    serveJob(engine, signal, STATUS, async (query) => {
+      this.#sample();
+      return { liveFrom: this.#history.liveFrom, backlogs: this.#currentBacklogs(selectorOf(query)) };
+    });
+    serveStream(engine, signal, INTERVALS, ({ grid, query }) => ownIntervals(this.#history, grid, query));
   }
 
-  async read(query: HistoryQuery): Promise<HistoryInfo> {
+  /** Reads the history of this partition, or of all partitions. */
+  async read(query: HistoryQuery, scope: "own" | "all" = "own"): Promise<HistoryInfo> {
     this.#sample();
     const { kinds, service, key, points } = query;
     const period =
       "lastMs" in query ? { from: this.#engine.now() - query.lastMs } : { from: query.from, to: query.to };
     const storedOnly = key !== undefined || (kinds?.every((kind) => SLOW_KINDS.has(kind)) ?? false);
     const select = selectorOf(query);
-    const { series: found, ...range } = await this.#history.read({ ...period, points, storedOnly }, select);
-    const backlogs = range.to < range.now ? undefined : this.#currentBacklogs(select);
+    const wanted = { ...period, points, storedOnly };
+    const isMerged = scope === "all" && this.#engine.partitions !== undefined;
+    const {
+      series: found,
+      backlogs: merged,
+      ...range
+    } = isMerged
+      ? await readEverywhere(this.#engine, wanted, query)
+      : { ...(await this.#history.read(wanted, select)), backlogs: undefined };
+    const backlogs = range.to < range.now ? undefined : (merged ?? this.#currentBacklogs(select));
     // A backlog that formed after the last sample has no points yet.
     const sampled = new Set(found.map(({ name }) => JSON.stringify(name)));
     for (const name of backlogs?.keys() ?? [])
@@ -117,6 +135,7 @@ export class EngineHistory {
     if (this.#stop === undefined) return;
     this.#stop();
     this.#stop = undefined;
+    this.#closing.abort();
     this.#engine.meters.signal.listener = undefined;
     this.#sample();
     this.#flush();

@@ -39,7 +39,7 @@ export class History {
   readonly #reported = new Set<string>();
   readonly #live = new LiveIntervals();
   /** The end of the values that earlier processes stored. The live tier lacks those values. */
-  readonly #liveFrom: number;
+  readonly liveFrom: number;
   /** The values that are not stored yet, by the start of their five-minute interval. */
   readonly #pending = new Map<number, Interval>();
 
@@ -53,7 +53,7 @@ export class History {
     const now = engine.now();
     const from = startOf(FINE_MS, Math.max(0, now - LIVE.keptMs));
     const last = this.#stored(FINE, from, now + 1, LIVE.keptMs / FINE_MS + 1).at(-1);
-    this.#liveFrom = last === undefined ? 0 : Math.min(now, last.at + FINE_MS);
+    this.liveFrom = last === undefined ? 0 : Math.min(now, last.at + FINE_MS);
   }
 
   /** Adds `count` values with the given sum to the intervals that contain `at`. It does not submit records. */
@@ -83,9 +83,9 @@ export class History {
   /** Returns the selected series. With `storedOnly`, the step is at least five minutes. Yields to other work while reading. */
   async read(period: Period & { readonly storedOnly?: boolean }, select: Selector): Promise<Reading> {
     const now = this.#engine.now();
-    const grid = gridOf(period, now, period.storedOnly === true ? Infinity : this.#liveFrom);
+    const grid = gridOf(period, now, period.storedOnly === true ? Infinity : this.liveFrom);
     const reader = new SeriesReader(grid.stepMs, select);
-    await (grid.tier === LIVE ? this.#readLive(grid, reader) : this.#readStored(grid, reader));
+    await this.readInto(grid, reader);
     return {
       from: grid.from,
       to: Math.min(grid.end, now),
@@ -95,7 +95,11 @@ export class History {
     };
   }
 
-  async #readLive({ from, end }: Grid, reader: SeriesReader): Promise<void> {
+  readInto(grid: Grid, reader: Pick<SeriesReader, "add">): Promise<void> {
+    return grid.tier.name === LIVE.name ? this.#readLive(grid, reader) : this.#readStored(grid, reader);
+  }
+
+  async #readLive({ from, end }: Grid, reader: Pick<SeriesReader, "add">): Promise<void> {
     for (let at = from; at < end; at += LIVE.stepMs) {
       const interval = this.#live.get(at);
       if (interval === undefined) continue;
@@ -104,7 +108,7 @@ export class History {
     }
   }
 
-  async #readStored({ tier, from, end }: Grid, reader: SeriesReader): Promise<void> {
+  async #readStored({ tier, from, end }: Grid, reader: Pick<SeriesReader, "add">): Promise<void> {
     // Read the last document and the pending values without a pause, because a flush moves values between them.
     for (let next = from; ; await this.#engine.pause()) {
       const [first, second] = this.#stored(tier, next, end, 2);

@@ -15,7 +15,11 @@ import { iso } from "../base/shown-time.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { judgeHandler, totalOf, type HandlerHealth } from "./handler-health.ts";
 
-export type ReleaseSource = Pick<EngineAccess, "tables" | "store">;
+export type ReleaseSource = Pick<EngineAccess, "tables"> & {
+  readonly store: Pick<EngineAccess["store"], "countInvocations">;
+  /** Returns the releases of a service as the other partitions store them, each with that partition's outcomes. */
+  releasesElsewhere?(service: string): readonly StoredRelease[];
+};
 
 export type JudgedRelease = {
   readonly stored: StoredRelease;
@@ -55,8 +59,10 @@ export function releasesOf(engine: ReleaseSource, service: string): ServiceRelea
   const { rolledBack, isRolledBack } = rollbacksIn(history);
   const baselines = new Map<string, OutcomeCounts>();
   const names = history.releases.map(nameOfRelease);
+  const elsewhere = Map.groupBy(engine.releasesElsewhere?.(service) ?? [], ({ number }) => number);
   const releases = history.releases.map((stored, index): JudgedRelease => {
-    const handlers = outcomesOf(engine, service, history, stored).map((outcomes) =>
+    const own = sumOutcomes(stored, elsewhere.get(stored.number));
+    const handlers = outcomesOf(engine, service, history, stored, own).map((outcomes) =>
       judgeHandler(outcomes, baselines.get(outcomes.handler)),
     );
     const next = history.releases[index + 1];
@@ -134,9 +140,9 @@ function outcomesOf(
   service: string,
   history: Readonly<ReleaseHistoryRow>,
   release: StoredRelease,
+  recorded: ReadonlyArray<Readonly<HandlerOutcomes>>,
 ): ReadonlyArray<Readonly<HandlerOutcomes>> {
-  if (release.reconstructed !== true || releaseOn(history, release.deployment) !== release)
-    return release.handlers;
+  if (release.reconstructed !== true || releaseOn(history, release.deployment) !== release) return recorded;
   const stored = new Map<string, HandlerOutcomes>();
   for (const group of store.countInvocations()) {
     if (group.service !== service || group.deployment !== release.deployment) continue;
@@ -149,13 +155,39 @@ function outcomesOf(
     else if (status === "backing-off" || status === "paused") outcomes.stalled += count;
     else if (status === "suspended") outcomes.suspended += count;
   }
-  for (const own of release.handlers) {
+  for (const own of recorded) {
     const other = stored.get(own.handler);
     const { opening, streak, streakSince, lastFailureAt } = own;
     const isEnough = other === undefined || totalOf(own) >= totalOf(other);
     stored.set(own.handler, isEnough ? own : { ...other, opening, streak, streakSince, lastFailureAt });
   }
   return [...stored.values()];
+}
+
+/** Adds the outcomes of other partitions. The streak is the sum of each partition's failures since its own last success. */
+function sumOutcomes(
+  release: StoredRelease,
+  others: readonly StoredRelease[] | undefined,
+): ReadonlyArray<Readonly<HandlerOutcomes>> {
+  if (others === undefined) return release.handlers;
+  const add = (a: OutcomeCounts, b: OutcomeCounts): OutcomeCounts => ({
+    succeeded: a.succeeded + b.succeeded,
+    failed: a.failed + b.failed,
+    stalled: a.stalled + b.stalled,
+  });
+  const all = [release, ...others].flatMap(({ handlers }) => handlers);
+  return Array.from(Map.groupBy(all, ({ handler }) => handler).values(), (parts) =>
+    parts.reduce((a, b) => ({
+      handler: a.handler,
+      ...add(a, b),
+      suspended: a.suspended + b.suspended,
+      opening: add(a.opening, b.opening),
+      streak: a.streak + b.streak,
+      streakSince:
+        b.streak > 0 && (a.streak === 0 || b.streakSince < a.streakSince) ? b.streakSince : a.streakSince,
+      lastFailureAt: Math.max(a.lastFailureAt, b.lastFailureAt),
+    })),
+  );
 }
 
 function sumOf(handlers: readonly HandlerHealth[]): OutcomeCounts {

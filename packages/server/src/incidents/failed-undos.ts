@@ -133,7 +133,7 @@ function findingOf(identity: string, undos: HandlerUndos, before: Finding | unde
  * Merges tag counts. Only the `TAG_VALUES_MAX` most frequent values are kept, so `distinct` is a lower bound for a tag with
  * more values.
  */
-function addTags(before: readonly HitTag[], added: readonly HitTag[]): HitTag[] {
+export function addTags(before: readonly HitTag[], added: readonly HitTag[]): HitTag[] {
   return Array.from(
     Map.groupBy([...before, ...added], ({ name }) => name),
     ([name, tags]) => {

@@ -91,6 +91,7 @@ export async function findFinalFailures(survey: Survey, usual: Usual): Promise<F
     const cause = await causeOf(survey, of, surge);
     if (cause !== undefined) causes.set(`call ${nameOf(of)}`, cause);
   }
+  for (const { finding, where } of causes.values()) survey.sharing?.failedAt.set(finding.identity, where);
   const findings = withoutPassedOn(causes);
   return [...findings, ...unresolved(survey, recent, findings)].map((finding) => {
     const { service = "", handler = "", actions } = finding;

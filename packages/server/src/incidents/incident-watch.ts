@@ -12,33 +12,17 @@ import {
 } from "@holdfast/protocol";
 
 import type { RecordedEvent } from "../admin/admin-settings.ts";
-import { bringUpToDate } from "../admin/invocations/invocation-counts.ts";
-import type { Problem } from "../admin/problems.ts";
 import type { Alerts } from "../alerts/alerts.ts";
 import type { Clock } from "../base/clock.ts";
 import { iso } from "../base/shown-time.ts";
 import type { Engine } from "../engine/engine.ts";
-import type { EngineHistory } from "../history/engine-history.ts";
 import { sample, type Sample } from "../metrics/sample.ts";
-import { findBacklogs } from "./backlogs.ts";
-import { FailedUndoWatch } from "./failed-undos.ts";
-import { findFinalFailures } from "./final-failures.ts";
-import { type Finding } from "./finding.ts";
+import { Detectors, type DetectorSources, type FindingSource, type TakeFindings } from "./detectors.ts";
+import { MERGED_PREFIX } from "./ledger-entry.ts";
 import { Ledger, type Update } from "./ledger.ts";
+import { MergedFindings } from "./merged-findings.ts";
 import { addressOf, alertOf, currentAlertsOf } from "./message.ts";
-import { findPauses } from "./pauses.ts";
-import { RejectionWatch } from "./rejections.ts";
-import { findSlowSteps } from "./slow-steps.ts";
-import { Slowdowns } from "./slowdowns.ts";
-import { findStandingQueues } from "./standing-queues.ts";
-import { findStoppedCalls } from "./stopped-calls.ts";
-import { StoppedSchedules } from "./stopped-schedules.ts";
-import { findFillingDisk, findProblems } from "./surroundings.ts";
-import { Survey } from "./survey.ts";
 import { alertEvent } from "./timeline.ts";
-import { UnservedCalls, type Unserved } from "./unserved-calls.ts";
-import { Usual } from "./usual.ts";
-import { readWaitingCalls } from "./waiting-calls.ts";
 
 /**
  * The interval between checks is `REST_FACTOR` times the duration of the last check, clamped to the range from `REST_MS_MIN`
@@ -50,29 +34,21 @@ const REST_MS_MAX = 60_000;
 const ASKED_SHARE = 1 / 10;
 const SERIES_MAX = 100;
 
-export type IncidentSources = {
+export type IncidentSources = DetectorSources & {
   /** Schedules the periodic checks. */
   readonly clock: Pick<Clock, "after">;
-  readonly history: Pick<EngineHistory, "read" | "latestDurations">;
-  readonly problems: () => readonly Problem[];
-  readonly unserved: () => Unserved;
   /** The public address of the console. */
   readonly consoleUrl: string;
   readonly alerts: Pick<Alerts, "update" | "onDelivered">;
   readonly onDefect: (error: unknown) => void;
 };
 
+/** With several partitions, it runs only in partition 0, and each partition runs `PartitionFindings`. */
 export class IncidentWatch {
   readonly #engine: Engine;
   readonly #sources: IncidentSources;
   readonly #ledger: Ledger;
-  readonly #usual: Usual;
-  readonly #startedAt: number;
-  readonly #unserved = new UnservedCalls();
-  readonly #schedules = new StoppedSchedules();
-  readonly #slowdowns: Slowdowns;
-  readonly #rejections: RejectionWatch;
-  readonly #undos: FailedUndoWatch;
+  readonly #findings: FindingSource;
   /** Checks and acknowledgements run one at a time, so a check never works with the state from before an acknowledgement. */
   #queue: Promise<unknown> = Promise.resolve();
   #looking: Promise<void> | undefined;
@@ -85,12 +61,9 @@ export class IncidentWatch {
   constructor(engine: Engine, sources: IncidentSources) {
     this.#engine = engine;
     this.#sources = sources;
-    this.#ledger = new Ledger(engine.tables, engine.now());
-    this.#startedAt = engine.now();
-    this.#usual = new Usual(sources.history);
-    this.#slowdowns = new Slowdowns(engine.now());
-    this.#rejections = new RejectionWatch(engine.now());
-    this.#undos = new FailedUndoWatch(engine);
+    const isMerged = engine.partitions !== undefined;
+    this.#ledger = new Ledger(engine.tables, engine.now(), isMerged ? MERGED_PREFIX : undefined);
+    this.#findings = isMerged ? new MergedFindings(engine) : new Detectors(engine, sources);
     sources.alerts.onDelivered((alert, receiver) =>
       this.#record(alert.incident, alertEvent(alert, receiver, engine.now())),
     );
@@ -132,6 +105,8 @@ export class IncidentWatch {
       if (this.#isClosed) throw new HoldfastError("shutting-down");
       const pending = ledger.prepareAcknowledgement(id, request, engine.now(), removedBy);
       if (pending === undefined) return ledger.get(id);
+      if (ledger.get(id).requiresAcknowledgement === true)
+        await this.#findings.beforeAcknowledgement?.(id, ledger.identityOf(id), request !== undefined);
       // First flush the changes that the engine rejected earlier. If they were retried later, they would overwrite the
       // acknowledgement.
       this.#store({ news: [], changes: [] });
@@ -195,12 +170,9 @@ export class IncidentWatch {
     try {
       if (this.#isClosed) throw new HoldfastError("shutting-down");
       this.#followAcknowledgements();
-      // On the first check after startup, the store does not yet contain the changes that were replayed from the log.
-      if (this.#lookedAt === 0) await bringUpToDate(this.#engine);
-      const survey = new Survey(this.#engine, this.#ledger.known());
-      const findings = await this.#find(survey);
+      const take = await this.#findings.check(this.#ledger);
       if (this.#isClosed) throw new HoldfastError("shutting-down");
-      this.#keep(survey, findings);
+      this.#keep(take);
       this.#freshUntil = clock.elapsed() + restMs() * ASKED_SHARE;
     } finally {
       if (!this.#isClosed)
@@ -208,41 +180,11 @@ export class IncidentWatch {
     }
   }
 
-  /**
-   * Runs the detectors, ordered so that causes are found before their consequences. An invocation belongs to the first
-   * finding that explains it.
-   */
-  async #find(survey: Survey): Promise<readonly Finding[]> {
-    const usual = this.#usual;
-    const unserved = this.#sources.unserved();
-    const findings = await this.#unserved.find(survey, unserved);
-    findings.push(...(await findStoppedCalls(survey, unserved.away)));
-    findings.push(...(await findSlowSteps(survey, usual, this.#startedAt)));
-    findings.push(...(await findFinalFailures(survey, usual)));
-    await this.#undos.searchStoreOnce(survey);
-    const waiting = await readWaitingCalls(survey);
-    return [
-      ...findings,
-      ...(await findStandingQueues(survey, findings)),
-      ...(await findBacklogs(survey, waiting, findings)),
-      ...(await this.#schedules.find(survey, usual, findings, (identity) => this.#ledger.closedAt(identity))),
-      ...(await this.#slowdowns.find(survey, usual, this.#sources.history.latestDurations())),
-      ...(await this.#rejections.find(survey)),
-      ...findProblems(survey, [
-        ...this.#sources.problems(),
-        ...this.#ledger.unreadable,
-        ...this.#undos.unreadable,
-      ]),
-      ...(await findFillingDisk(survey, usual)),
-      ...(await findPauses(survey, waiting)),
-    ];
-  }
-
-  #keep(survey: Survey, findings: readonly Finding[]): void {
+  #keep(take: TakeFindings): void {
     this.#lookedAt = this.#engine.now();
-    const undos = this.#undos.take(survey);
-    const { news, changes } = this.#ledger.update([...findings, ...undos.findings], this.#lookedAt);
-    this.#store({ news, changes: [...changes, ...undos.changes] });
+    const found = take();
+    const { news, changes } = this.#ledger.update(found.findings, this.#lookedAt);
+    this.#store({ news, changes: [...changes, ...found.changes] });
     // An incident may have been acknowledged before it was announced.
     this.#followAcknowledgements();
   }

@@ -5,6 +5,8 @@ import { handler, object, service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { sample } from "../metrics/sample.ts";
+import { findStoppedCalls } from "./stopped-calls.ts";
+import { Survey } from "./survey.ts";
 import { START, WatchHarness } from "./testing/watch-harness.ts";
 
 const tags = (customer: string) => ({ customer });
@@ -279,4 +281,21 @@ test("a release that fails every call permanently pages, although the service ha
   error = undefined;
   await order(harness, "ada");
   assert.deepEqual(await harness.kindsAfter(1), []);
+});
+
+test("the failing calls of other partitions count toward an outage", async (t) => {
+  const harness = await WatchHarness.start(
+    t,
+    shop(() => new Error("401")),
+  );
+  await order(harness, "ada");
+  assert.deepEqual(await harness.kindsAfter(2), ["poisoned note"]);
+  const check = async (elsewhere) => {
+    const sharing = { elsewhere, failing: new Map(), failedAt: new Map() };
+    const open = await findStoppedCalls(new Survey(harness.past.engine, new Map(), sharing), new Set());
+    return { open, samples: sharing.failing };
+  };
+  const { samples } = await check([]);
+  assert.deepEqual(kinds(await check([samples])), ["poisoned note"]);
+  assert.deepEqual(kinds(await check([samples, samples])), ["failing page"]);
 });

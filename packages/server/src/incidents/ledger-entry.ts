@@ -14,6 +14,8 @@ import { FINE_MS } from "../history/history.ts";
 import type { DetectorState, Finding, MissedRange } from "./finding.ts";
 
 export const ENTRY_PREFIX = "incidents/";
+/** The prefix of the incidents that partition 0 keeps for all partitions. */
+export const MERGED_PREFIX = "merged-incidents/";
 
 export type Acknowledgement = {
   readonly at: number;
@@ -135,12 +137,12 @@ export const ENTRY_DOCUMENT: StoredDocument<Entry> = new StoredDocument({
   }),
 });
 
-export function entryChange(entry: Entry): DocumentChange {
-  return { key: ENTRY_PREFIX + entry.id, text: ENTRY_DOCUMENT.write(entry) };
+export function entryChange(entry: Entry, prefix: string): DocumentChange {
+  return { key: prefix + entry.id, text: ENTRY_DOCUMENT.write(entry) };
 }
 
-export function entryRemoval({ id }: Entry): DocumentChange {
-  return { key: ENTRY_PREFIX + id, text: undefined };
+export function entryRemoval({ id }: Entry, prefix: string): DocumentChange {
+  return { key: prefix + id, text: undefined };
 }
 
 /** Returns the time of the first failure, if it is known and no other finding began in an earlier interval. */

@@ -89,11 +89,13 @@ export class Ledger {
   readonly #grown = new WeakSet<Entry>();
   readonly #tables: Tables;
   readonly #startedAt: number;
+  readonly #prefix: string;
 
-  constructor(tables: Tables, now: number) {
+  constructor(tables: Tables, now: number, prefix: string = ENTRY_PREFIX) {
     this.#tables = tables;
+    this.#prefix = prefix;
     this.#startedAt = now;
-    for (const { key, text } of documentsUnder(tables, ENTRY_PREFIX, 2 * (LASTING_MAX.page + OVER_MAX))) {
+    for (const { key, text } of documentsUnder(tables, prefix, 2 * (LASTING_MAX.page + OVER_MAX))) {
       const entry = ENTRY_DOCUMENT.tryRead(key, text);
       if (entry instanceof HoldfastError) this.unreadable.push(entry);
       else if (entry.isOver === true) this.#over.push(entry);
@@ -119,6 +121,18 @@ export class Ledger {
     );
   }
 
+  /** Returns the most recent finding of each open incident. */
+  openFindings(): Finding[] {
+    return [...this.known()].flatMap(([identity, { finding }]) =>
+      this.#lasting.get(identity)?.healedAt === undefined ? [finding] : [],
+    );
+  }
+
+  /** Throws `incident-not-found`. */
+  identityOf(id: string): string {
+    return this.#entry(id).worst.identity;
+  }
+
   /** Returns the time at which an incident with this identity was last closed, or 0 if none is retained. */
   closedAt(identity: string): number {
     return this.#over.find(({ worst }) => worst.identity === identity)?.healedAt ?? 0;
@@ -139,7 +153,7 @@ export class Ledger {
         entry.counted ??= "note";
       if (!isFound && (entry.counted === undefined || this.#hasBecomeFailing(entry))) {
         this.#lasting.delete(identity);
-        if (entry.storedAt !== undefined) update.changes.push(entryRemoval(entry));
+        if (entry.storedAt !== undefined) update.changes.push(entryRemoval(entry, this.#prefix));
         continue;
       }
       const event = isFound ? this.#continue(entry, now) : this.#resolve(entry, now);
@@ -212,7 +226,7 @@ export class Ledger {
       this.#over = this.#over.filter((one) => one !== entry);
       this.#lasting.set(next.worst.identity, next);
     };
-    return { change: entryChange(next), apply };
+    return { change: entryChange(next, this.#prefix), apply };
   }
 
   /** Returns the incident with this ID. Throws `incident-not-found`. */
@@ -379,7 +393,7 @@ export class Ledger {
   #store({ changes }: Update, entry: Entry, now: number): void {
     entry.storedAt = now;
     this.#grown.delete(entry);
-    changes.push(entryChange(entry));
+    changes.push(entryChange(entry, this.#prefix));
   }
 
   /**
@@ -404,7 +418,7 @@ export class Ledger {
     const kept = new Set(young.toSorted((a, b) => order(a) - order(b)).slice(0, OVER_MAX));
     const old = this.#over.filter((entry) => !kept.has(entry));
     this.#over = this.#over.filter((entry) => kept.has(entry));
-    return old.map(entryRemoval);
+    return old.map((entry) => entryRemoval(entry, this.#prefix));
   }
 
   #incidentOf(entry: Entry): Incident {

@@ -45,7 +45,8 @@ export async function findStandingQueues(survey: Survey, others: readonly Findin
   if (survey.engine.meters.count("queued") === 0) return [];
   const findings = new Map<string, Finding>();
   for (const queue of await suspects(survey)) {
-    const blocked = await blockedByHolder(survey.engine, queue.holder);
+    // This check must not depend on other partitions. `MergedFindings` follows the waits that lead there.
+    const blocked = await blockedByHolder(survey.engine, queue.holder, { isLocal: true });
     const cause = blocked?.chain.at(-1)?.invocation;
     if (blocked === undefined || cause === undefined) continue;
     const isExplained =

@@ -50,7 +50,7 @@ import {
 } from "./release.ts";
 import { BLOCKED_MS } from "./standing-queues.ts";
 import { knownFailing, LASTING_MS, readStopped, STOPPED, type Held, type Stopped } from "./stopped-rows.ts";
-import { tagsOf, type Survey } from "./survey.ts";
+import { tagsOf, type FailingSample, type Survey } from "./survey.ts";
 
 /**
  * Fewer than `FEW` failing calls are always classified as poisoned, whether or not the handler's other calls succeed. `MANY`
@@ -114,12 +114,50 @@ export async function findStoppedCalls(survey: Survey, away: ReadonlySet<string>
 type Extent = { readonly severity: IncidentSeverity; readonly isTotal: boolean };
 
 async function extentOf(survey: Survey, handler: Handler, failing: readonly Stopped[]): Promise<Extent> {
-  const { now, engine } = survey;
-  const lasting = failing.filter(({ since }) => now - since >= LASTING_MS);
+  const { now, sharing } = survey;
+  // The thresholds apply to the calls of all partitions together.
+  const others = sharing?.elsewhere.flatMap((samples) => samples.get(nameOf(handler)) ?? []) ?? [];
+  const own = failing.map(({ since }) => since);
+  const starts = [...own, ...others.flatMap(({ since }) => since)];
+  const lasting = starts.filter((since) => now - since >= LASTING_MS);
   const known = survey.known.get(failingIdentity(handler))?.since;
   const continues =
-    known !== undefined && failing.filter(({ since }) => since >= known - LASTING_MS).length >= FEW;
+    known !== undefined && starts.filter((since) => since >= known - LASTING_MS).length >= FEW;
+  const isSampled = sharing === undefined ? lasting.length >= FEW : own.length > 0;
+  const newest = isSampled ? await newestOf(survey, handler, failing) : [];
+  if (isSampled)
+    sharing?.failing.set(nameOf(handler), { since: own.toSorted((a, b) => a - b).slice(-NEWEST), newest });
   if (lasting.length < FEW) return { severity: continues ? "ticket" : "note", isTotal: false };
+  const fails = [...newest, ...others.flatMap((sample) => sample.newest)]
+    .toSorted((a, b) => b.createdAt - a.createdAt)
+    .slice(0, NEWEST)
+    .map(({ isFailing }) => isFailing);
+  const isEverybody =
+    (fails.length >= FEW && fails.slice(0, FEW).every(Boolean)) ||
+    fails.filter(Boolean).length >= Math.max(FEW + 2, fails.length / 2);
+  // Long workflows can fail at a late step while their newest calls still look healthy.
+  const isSudden = lasting.filter((since) => now - since < HOUR).length >= MANY;
+  const tags = tagsOf(
+    failing.filter(({ since }) => now - since >= LASTING_MS),
+    {},
+  );
+  const isOneCustomer =
+    lasting.length < MANY &&
+    others.length === 0 &&
+    tags.length > 0 &&
+    tags.every(({ distinct }) => distinct === 1);
+  // The list is newest first. Successes from before the first failure do not count.
+  const isTotal =
+    !fails.includes(false) || (fails.includes(true) && fails.indexOf(false) > fails.lastIndexOf(true));
+  if (isEverybody || isSudden) return { severity: isOneCustomer ? "ticket" : "page", isTotal };
+  return { severity: continues || lasting.length >= MANY ? "ticket" : "note", isTotal };
+}
+
+async function newestOf(
+  { engine, now }: Survey,
+  handler: Handler,
+  failing: readonly Stopped[],
+): Promise<FailingSample["newest"]> {
   const query = {
     ...handler,
     status: ATTEMPTED,
@@ -128,22 +166,12 @@ async function extentOf(survey: Survey, handler: Handler, failing: readonly Stop
     limit: NEWEST,
   } as const;
   const ids = new Set(failing.map(({ id }) => id));
-  const fails = (await engine.store.searchInvocations(query)).flatMap(({ id, columns }) =>
-    ids.has(id) || columns.reason === "retry" ? [true] : columns.result === "success" ? [false] : [],
+  return (await engine.store.searchInvocations(query)).flatMap(
+    ({ id, columns: { createdAt, reason, result } }) => {
+      const isFailing = ids.has(id) || reason === "retry";
+      return isFailing || result === "success" ? [{ createdAt, isFailing }] : [];
+    },
   );
-  const isEverybody =
-    (fails.length >= FEW && fails.slice(0, FEW).every(Boolean)) ||
-    fails.filter(Boolean).length >= Math.max(FEW + 2, fails.length / 2);
-  // Long workflows can fail at a late step while their newest calls still look healthy.
-  const isSudden = lasting.filter(({ since }) => now - since < HOUR).length >= MANY;
-  const tags = tagsOf(lasting, {});
-  const isOneCustomer =
-    lasting.length < MANY && tags.length > 0 && tags.every(({ distinct }) => distinct === 1);
-  // The list is newest first. Successes from before the first failure do not count.
-  const isTotal =
-    !fails.includes(false) || (fails.includes(true) && fails.indexOf(false) > fails.lastIndexOf(true));
-  if (isEverybody || isSudden) return { severity: isOneCustomer ? "ticket" : "page", isTotal };
-  return { severity: continues || lasting.length >= MANY ? "ticket" : "note", isTotal };
 }
 
 function listOf(handler: Handler): Readonly<Record<string, string>> {

@@ -36,12 +36,16 @@ const HEALTH = {
   actions: [openAction("Show the server's health", pageOf(["health"]), "health")],
 };
 
+/** Omits the message, because the reason can change while a server stays degraded. */
+export function problemIdentity(problem: Omit<Problem, "message">): string {
+  return `server ${identityOf({ ...problem, message: "" })}`;
+}
+
 export function findProblems({ now }: Survey, problems: readonly Problem[]): Finding[] {
   return problems
     .filter(({ code }) => !OF_CALLS.has(code))
     .map((problem) => ({
-      // Omit the message from the identity, because the reason can change while a server stays degraded.
-      identity: `server ${identityOf({ ...problem, message: "" })}`,
+      identity: problemIdentity(problem),
       kind: "server",
       severity: NOTICED_BY_CALLERS.has(problem.code) ? "page" : "ticket",
       since: now,
@@ -50,6 +54,20 @@ export function findProblems({ now }: Survey, problems: readonly Problem[]): Fin
       ...(problem.receiver === undefined ? {} : { receiver: problem.receiver }),
       ...HEALTH,
     }));
+}
+
+export function unavailableFinding(partitions: readonly number[], now: number): Finding {
+  const isOne = partitions.length === 1;
+  return {
+    identity: "server partitions",
+    kind: "server",
+    severity: "page",
+    since: now,
+    title: `${isOne ? "Partition" : "Partitions"} ${partitions.join(", ")} ${isOne ? "is" : "are"} not responding`,
+    outlook:
+      "Work in an unavailable partition waits until that partition returns. Until then, other incidents may be incomplete, and none is resolved",
+    ...HEALTH,
+  };
 }
 
 export async function findFillingDisk({ now, known }: Survey, usual: Usual): Promise<Finding[]> {

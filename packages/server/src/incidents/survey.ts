@@ -57,6 +57,24 @@ export type Hit = Pick<Finding, "calls" | "callIds" | "tags" | "page"> & {
   readonly queued: number;
 };
 
+/** The failing calls of one handler in one partition. */
+export type FailingSample = {
+  /** The times at which the calls began to fail. */
+  readonly since: readonly number[];
+  /** The newest calls that are failing or have succeeded. */
+  readonly newest: ReadonlyArray<{ readonly createdAt: number; readonly isFailing: boolean }>;
+};
+
+/** The observations that the detectors of several partitions exchange. */
+export type Sharing = {
+  /** This partition's samples, by handler name. */
+  readonly failing: Map<string, FailingSample>;
+  /** The samples of the other partitions in the previous check. */
+  readonly elsewhere: ReadonlyArray<ReadonlyMap<string, FailingSample>>;
+  /** For each finding about permanent failures, by identity, the command at which most calls failed. */
+  readonly failedAt: Map<string, string>;
+};
+
 export class Survey {
   readonly engine: Engine;
   readonly now: number;
@@ -65,9 +83,12 @@ export class Survey {
   readonly known: ReadonlyMap<string, Known>;
   /** The IDs of the invocations that already belong to a finding. Later detectors do not report them again. */
   readonly explained: Set<string> = new Set();
+  /** Undefined if there is only one partition. */
+  readonly sharing: Sharing | undefined;
   #callersLeft = CALLERS_MAX;
 
-  constructor(engine: Engine, known: ReadonlyMap<string, Known>) {
+  constructor(engine: Engine, known: ReadonlyMap<string, Known>, sharing?: Sharing) {
+    this.sharing = sharing;
     this.engine = engine;
     this.known = known;
     this.now = engine.now();

@@ -20,7 +20,8 @@ import type { Engine } from "../engine/engine.ts";
 import { EngineHistory } from "../history/engine-history.ts";
 import { allowedHosts, isLoopbackAddress, type AccessRules } from "../http/access.ts";
 import type { HttpHandler } from "../http/exchange.ts";
-import { IncidentWatch } from "../incidents/incident-watch.ts";
+import { IncidentWatch, type IncidentSources } from "../incidents/incident-watch.ts";
+import { PartitionFindings } from "../incidents/partition-findings.ts";
 import { Admission } from "../ingress/admission.ts";
 import type { Authenticate } from "../ingress/auth/authenticator.ts";
 import { createIngress } from "../ingress/ingress.ts";
@@ -140,7 +141,9 @@ export async function serveOperators(
   const consoleUrl = values["incidents.consoleUrl"].trim() || listeners.admin.server.url;
   const alerts = opened.adopt(
     new Alerts(engine, {
-      receivers: readReceivers(values["incidents.webhook"], values["incidents.receivers"]),
+      receivers: engine.tables.partitions.isCoordinator
+        ? readReceivers(values["incidents.webhook"], values["incidents.receivers"])
+        : [],
       consoleUrl,
       clock: engine.clock,
       onDefect: log.defect,
@@ -160,7 +163,7 @@ export async function serveOperators(
     }),
     (part) => part.close(),
   );
-  const incidents = new IncidentWatch(engine, {
+  const incidents = watchIncidents(engine, opened, {
     clock: engine.clock,
     history,
     problems: watch.problems,
@@ -169,7 +172,7 @@ export async function serveOperators(
     alerts,
     onDefect: log.defect,
   });
-  opened.defer(() => incidents.close());
+
   return createAdmin(
     engine,
     {
@@ -180,13 +183,13 @@ export async function serveOperators(
       budget,
       queries,
       history,
-      incidents,
+      ...(incidents && { incidents }),
       alerts,
       kafka,
       ...watch,
       versions,
       backup: () => backups.make(),
-      meters: [...metersOf(parts), backups, incidents, { measure: () => measureLinks(engine) }],
+      meters: [...metersOf(parts), backups, incidents ?? [], { measure: () => measureLinks(engine) }].flat(),
       onAction: (action) => logOperator(log, action),
       closing: listeners.closing,
       hourly: (run) => opened.adopt(startHourly(run), clearInterval),
@@ -194,6 +197,17 @@ export async function serveOperators(
     },
     log.defect,
   );
+}
+
+/** Every partition looks for problems, but only partition 0 keeps the incidents and sends alerts. */
+function watchIncidents(
+  engine: Engine,
+  opened: AsyncDisposableStack,
+  sources: IncidentSources,
+): IncidentWatch | undefined {
+  if (engine.partitions !== undefined) opened.use(new PartitionFindings(engine, sources));
+  if (!engine.tables.partitions.isCoordinator) return undefined;
+  return opened.adopt(new IncidentWatch(engine, sources), (part) => part.close());
 }
 
 /** Returns the handlers that forward a request to each partition, or undefined if there is only one. */

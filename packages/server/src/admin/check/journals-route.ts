@@ -10,10 +10,12 @@ import { pipeline } from "node:stream/promises";
 import { FrameWriter, JOURNALS_END, type JournalLine, type JournalsOptions } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
+import { partitionNumbers, streamFrom, type Job } from "../../engine/partition-jobs.ts";
 import { boolean, list, readFields, text } from "../../http/json-request.ts";
 import { noteReading } from "../audit/noted-reading.ts";
+import { deploymentUse } from "../deployments/deployment-use.ts";
 import { jsonOf, readQuery, type AdminExchange } from "../exchange.ts";
-import { withWholeIds } from "../invocations/invocation-lookup.ts";
+import { resolveFilter } from "../invocations/invocation-lookup.ts";
 import { readFilter, type ReadFilter } from "../invocations/invocation-search.ts";
 import { Baselines } from "./baselines.ts";
 import { openInvocations, REQUESTS_MAX } from "./check.ts";
@@ -24,23 +26,42 @@ const PIECE_LENGTH: number = 64 * 1024;
 /** No size limit is needed, because the journal's limits were checked when it was written. */
 const ANY_SIZE: number = 2 ** 31 - 1;
 
+export const JOURNALS: Job<{ readonly filter: ReadFilter; readonly options: JournalsOptions }, string> = {
+  job: "journals",
+};
+
 export async function sendJournals(exchange: AdminExchange): Promise<undefined> {
   const { engine, res } = exchange;
   readQuery(exchange);
   const shape = { filter: readFilter, lookAhead: boolean, baselines: boolean, schedules: list(text) };
   const { filter: given = {}, ...options } = readFields(jsonOf(exchange), shape);
-  const filter = withWholeIds(engine, given);
+  // After the headers, an unavailable partition can be reported only by closing the connection.
+  (await deploymentUse(engine)).whole();
+  const filter = await resolveFilter(engine, given);
   if (!(res instanceof ServerResponse)) throw new Error("Exporting journals requires a streaming response");
   noteReading(exchange, "export journals", "in-flight invocations");
   res.writeHead(200, { "content-type": "application/x-ndjson", "cache-control": "no-store" });
   try {
-    await pipeline(Readable.from(piecesOf(engine, filter, options), { highWaterMark: 1 }), res);
+    await pipeline(Readable.from(bodyOf(engine, filter, options), { highWaterMark: 1 }), res);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "ERR_STREAM_PREMATURE_CLOSE") throw error;
   }
 }
 
-async function* piecesOf(
+/** The last line is sent only after all partitions have sent all of their lines. */
+async function* bodyOf(
+  engine: EngineAccess,
+  filter: ReadFilter,
+  options: JournalsOptions,
+): AsyncGenerator<string, void, void> {
+  if (engine.partitions === undefined) yield* piecesOf(engine, filter, options);
+  else
+    for (const each of partitionNumbers(engine))
+      yield* streamFrom(engine, each, JOURNALS, { filter, options });
+  yield `${JOURNALS_END}\n`;
+}
+
+export async function* piecesOf(
   engine: EngineAccess,
   filter: ReadFilter,
   options: JournalsOptions,
@@ -63,7 +84,7 @@ async function* piecesOf(
   } finally {
     baselines?.close();
   }
-  yield `${piece}${JOURNALS_END}\n`;
+  if (piece !== "") yield piece;
 }
 
 async function* casesOf(

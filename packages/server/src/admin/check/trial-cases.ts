@@ -128,6 +128,7 @@ export async function* scheduleCases(
   names?: ReadonlySet<string>,
 ): AsyncGenerator<TrialCase, void, void> {
   if (Object.values(others).some((value) => value !== undefined)) return;
+  if (!engine.tables.partitions.isCoordinator) return;
   const { schedules } = engine.tables;
   for (const { name } of schedules.all()) {
     await engine.pause();

@@ -2,14 +2,14 @@
 
 import { counted, type ServiceManifest } from "@holdfast/protocol";
 
-import type { EngineAccess } from "../../engine/engine-access.ts";
+import type { ReleaseSource } from "../../history/releases.ts";
 
 /**
  * Returns one warning for each handler that has such calls and is missing from `next`. The counts are as of the last
  * checkpoint.
  */
 export function callsWithoutHandler(
-  { tables, store }: Pick<EngineAccess, "tables" | "store">,
+  { tables, store }: ReleaseSource,
   next: ServiceManifest,
 ): readonly string[] {
   const calls = store

@@ -26,8 +26,7 @@ import {
 
 import { isAboutConnection } from "../../base/header-names.ts";
 import { iso } from "../../base/shown-time.ts";
-import type { EngineAccess } from "../../engine/engine-access.ts";
-import { releasesOf } from "../../history/releases.ts";
+import { releasesOf, type ReleaseSource } from "../../history/releases.ts";
 import { boolean, invalid, readFields, record, required, text } from "../../http/json-request.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
 import { declaredWarnings } from "../../schedules/schedule-review.ts";
@@ -36,20 +35,23 @@ import { restateDeployment } from "../restate/deployment-view.ts";
 import { schedulesLeftRunning } from "../schedules/left-running.ts";
 import { callsWithoutHandler } from "./calls-without-handler.ts";
 import { allDeployments, requireDeployment, takingOver } from "./deployment-lookup.ts";
+import { deploymentUse, proposeRemoval, useBeforeRemoval, type DeploymentUse } from "./deployment-use.ts";
 import { switchRefusal } from "./releases.ts";
 
-export function listDeployments(exchange: AdminExchange): AdminAnswer {
+export async function listDeployments(exchange: AdminExchange): Promise<AdminAnswer> {
   readQuery(exchange);
+  const use = (await deploymentUse(exchange.engine)).whole();
   const rows = allDeployments(exchange.engine.tables);
   const away = exchange.settings.versions?.away();
-  const items = rows.map((row) => deploymentInfo(exchange.engine, row, away));
+  const items = rows.map((row) => deploymentInfo(use, row, away));
   return { body: { items, deployments: rows.map(restateDeployment) } };
 }
 
-export function getDeployment(exchange: AdminExchange): AdminAnswer {
+export async function getDeployment(exchange: AdminExchange): Promise<AdminAnswer> {
   readQuery(exchange);
+  const use = (await deploymentUse(exchange.engine)).whole();
   const row = requireDeployment(exchange.engine.tables, param(exchange, "id"));
-  const info = deploymentInfo(exchange.engine, row, exchange.settings.versions?.away());
+  const info = deploymentInfo(use, row, exchange.settings.versions?.away());
   return { body: { ...restateDeployment(row), ...info } };
 }
 
@@ -100,6 +102,9 @@ async function register(exchange: AdminExchange, url: string, given: Registratio
   const ownHeaders = given.additionalHeaders ?? new Map<string, string>();
   requireHeaders(ownHeaders, "additionalHeaders");
   const { force = false, breaking = false, dryRun = false, release } = given;
+  const use = await deploymentUse(engine, true);
+  // A real registration proceeds without a partition, and its response then reports that partition.
+  if (dryRun) use.whole();
   const { outcome, changes, before } = await exchange.deployments.change(
     () => deploymentAt(engine.tables, url),
     async (known) => {
@@ -112,7 +117,7 @@ async function register(exchange: AdminExchange, url: string, given: Registratio
         isLambda: known?.manifest.restate?.lambda !== undefined,
       });
       return async () => ({
-        changes: changesOf(engine, manifest, known?.id),
+        changes: changesOf(use, manifest, known?.id),
         before: known && releaseOf(engine.tables, known),
         outcome: await engine.propose({
           kind: "register-deployment",
@@ -140,11 +145,11 @@ async function register(exchange: AdminExchange, url: string, given: Registratio
     exchange.settings.versions?.codeReplaced(row.id);
   const created = outcome.detail?.existed !== true && !dryRun;
   const body: RegisterDeploymentResponse = {
-    ...(row === undefined ? {} : { deployment: deploymentInfo(engine, row) }),
+    ...(row === undefined ? {} : { deployment: deploymentInfo(use, row) }),
     created,
     ...(replaced && { replaced }),
     dryRun,
-    changes: row !== undefined && outcome.detail?.unchanged === true ? noChanges(engine, row) : changes,
+    changes: row !== undefined && outcome.detail?.unchanged === true ? noChanges(use, row) : changes,
   };
   const headersOf = row === undefined ? [] : ["location", `/deployments/${row.id}`];
   return { status: created ? 201 : 200, body, headers: headersOf };
@@ -153,11 +158,13 @@ async function register(exchange: AdminExchange, url: string, given: Registratio
 export async function removeDeployment(exchange: AdminExchange): Promise<AdminAnswer> {
   const { engine } = exchange;
   const { force } = readQuery(exchange, "force");
-  const row = requireDeployment(engine.tables, param(exchange, "id"));
+  const { id } = requireDeployment(engine.tables, param(exchange, "id"));
   const isForced = queryBoolean(force, "force");
-  const outcome = await engine.propose({ kind: "remove-deployment", id: row.id, force: isForced });
-  if (!outcome.ok) throw refusalOf(outcome, { deploymentId: row.id, invocations: row.live });
-  return { body: { id: row.id, removed: true, invocationsLeft: row.live } };
+  const use = await useBeforeRemoval(engine, isForced);
+  const row = requireDeployment(engine.tables, id);
+  const outcome = await proposeRemoval(engine, use, id, isForced);
+  if (!outcome.ok) throw refusalOf(outcome, { deploymentId: row.id, invocations: use.live(row) });
+  return { body: { id: row.id, removed: true, invocationsLeft: use.live(row) } };
 }
 
 /** Returns the deployment's release. All services of a deployment share the same release names, so the first service is used. */
@@ -167,15 +174,15 @@ function releaseOf(tables: Tables, { id, manifest }: Readonly<DeploymentRow>): S
 
 /** `away` is the set of unreachable deployments. */
 export function deploymentInfo(
-  engine: EngineAccess,
+  use: DeploymentUse,
   row: Readonly<DeploymentRow>,
-  away: ReadonlySet<string> = new Set(engine.health().deploymentsUnreachable),
+  away: ReadonlySet<string> = new Set(use.health().deploymentsUnreachable),
 ): DeploymentInfo {
   const { manifest } = row;
   const isInProcess = row.url.startsWith(IN_PROCESS_SCHEME);
-  const isLatest = manifest.services.some(({ name }) => engine.tables.service(name)?.deployment === row.id);
+  const isLatest = manifest.services.some(({ name }) => use.tables.service(name)?.deployment === row.id);
   const headers = Object.keys(row.headers);
-  const { label, reported } = releaseOf(engine.tables, row) ?? {};
+  const { label, reported } = releaseOf(use.tables, row) ?? {};
   const release = label ?? reported;
   return {
     id: row.id,
@@ -185,14 +192,14 @@ export function deploymentInfo(
     sdk: manifest.sdk,
     runtime: manifest.runtime,
     createdAt: iso(row.createdAt),
-    status: isLatest ? "active" : row.live > 0 ? "draining" : "drained",
+    status: isLatest ? "active" : use.live(row) > 0 || use.unavailable.length > 0 ? "draining" : "drained",
     services: manifest.services.map(({ name, handlers }) => ({
       name,
       revision: row.revisions[name] ?? 0,
       handlers: handlers.map((handler) => handler.name).toSorted(),
     })),
-    activeInvocations: row.live,
-    reachability: { status: away.has(row.id) ? "unreachable" : "reachable" },
+    activeInvocations: use.live(row),
+    reachability: { status: away.has(row.id) || use.isAwayElsewhere(row.id) ? "unreachable" : "reachable" },
     ...(headers.length === 0 ? {} : { additionalHeaders: headers }),
     ...(Object.keys(row.metadata).length === 0 ? {} : { metadata: row.metadata }),
   };
@@ -204,7 +211,7 @@ export function deploymentInfo(
  * how to switch back.
  */
 function noChanges(
-  engine: EngineAccess,
+  engine: ReleaseSource,
   { id, manifest, revisions }: Readonly<DeploymentRow>,
 ): ServiceChange[] {
   return manifest.services.map((service) => {
@@ -222,7 +229,7 @@ function noChanges(
 }
 
 /** Warns if new calls go to another deployment. The warning does not suggest activating a release that is known to be broken. */
-function standbyWarnings(engine: EngineAccess, service: string, id: string): string[] {
+function standbyWarnings(engine: ReleaseSource, service: string, id: string): string[] {
   const current = engine.tables.service(service)?.deployment ?? id;
   if (current === id) return [];
   const info = releasesOf(engine, service)?.releases.findLast(({ stored }) => stored.deployment === id)?.info;
@@ -238,7 +245,7 @@ function standbyWarnings(engine: EngineAccess, service: string, id: string): str
  * because it is probably a renamed service.
  */
 function changesOf(
-  engine: EngineAccess,
+  engine: ReleaseSource,
   manifest: EndpointManifest,
   deployment: string | undefined,
 ): ServiceChange[] {
@@ -256,7 +263,7 @@ function changesOf(
  * address.
  */
 function changeOf(
-  engine: EngineAccess,
+  engine: ReleaseSource,
   service: ServiceManifest,
   deployment: string | undefined,
 ): ServiceChange {

@@ -8,10 +8,12 @@ import { releasesOf, type ReleaseSource, type ServiceReleases } from "../../hist
 import { findService } from "../../ingress/addressing.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
 import { param, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
+import { deploymentUse } from "./deployment-use.ts";
 
-export function listReleases(exchange: AdminExchange): AdminAnswer {
+export async function listReleases(exchange: AdminExchange): Promise<AdminAnswer> {
   readQuery(exchange);
-  const { service, releases, changes } = requireReleases(exchange.engine, param(exchange, "service"));
+  const use = (await deploymentUse(exchange.engine, true)).whole();
+  const { service, releases, changes } = requireReleases(use, param(exchange, "service"));
   const body: ReleaseHistory = {
     service,
     releases: releases.map(({ info }) => info).toReversed(),

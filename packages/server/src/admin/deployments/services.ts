@@ -17,32 +17,35 @@ import { findService } from "../../ingress/addressing.ts";
 import { param, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
 import { restateService } from "../restate/service-view.ts";
 import { allDeployments, takingOver } from "./deployment-lookup.ts";
+import { deploymentUse, type DeploymentUse } from "./deployment-use.ts";
 
-export function listServices(exchange: AdminExchange): AdminAnswer {
+export async function listServices(exchange: AdminExchange): Promise<AdminAnswer> {
   readQuery(exchange);
   const { engine } = exchange;
+  const use = (await deploymentUse(engine)).whole();
   const names = [...engine.tables.services.keys()].toSorted();
   const rows = names.map((name) => findService(engine.tables, name));
   return {
     body: {
-      items: rows.map((row) => serviceInfo(engine, row)),
+      items: rows.map((row) => serviceInfo(engine, use, row)),
       services: rows.map((row) => restateService(engine.tables, row)),
     },
   };
 }
 
-export function getService(exchange: AdminExchange): AdminAnswer {
+export async function getService(exchange: AdminExchange): Promise<AdminAnswer> {
   readQuery(exchange);
   const { engine } = exchange;
+  const use = (await deploymentUse(engine)).whole();
   const row = findService(engine.tables, param(exchange, "service"));
-  const ours = serviceInfo(engine, row);
+  const ours = serviceInfo(engine, use, row);
   const theirs = restateService(engine.tables, row);
   // Both lists are sorted by name.
   const handlers = ours.handlers.map((handler, index) => ({ ...theirs.handlers[index], ...handler }));
   return { body: { ...theirs, ...ours, handlers } };
 }
 
-function serviceInfo(engine: EngineAccess, row: ServiceRow): ServiceInfo {
+function serviceInfo(engine: EngineAccess, use: DeploymentUse, row: ServiceRow): ServiceInfo {
   const { manifest } = row;
   const { documentation, metadata } = manifest;
   const serving = allDeployments(engine.tables).filter((deployment) =>
@@ -59,10 +62,10 @@ function serviceInfo(engine: EngineAccess, row: ServiceRow): ServiceInfo {
     handlers: manifest.handlers
       .map((handler) => handlerInfo(engine, row, handler))
       .toSorted((a, b) => (a.name < b.name ? -1 : 1)),
-    deployments: serving.map(({ id, revisions, live }) => ({
-      id,
-      revision: revisions[manifest.name] ?? 0,
-      activeInvocations: live,
+    deployments: serving.map((deployment) => ({
+      id: deployment.id,
+      revision: deployment.revisions[manifest.name] ?? 0,
+      activeInvocations: use.live(deployment),
     })),
   };
 }

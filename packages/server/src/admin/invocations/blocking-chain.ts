@@ -45,13 +45,21 @@ export async function blockedBy(
   return chainFrom(engine, nextOf(engine, waitingFor(context, row)));
 }
 
-/** Returns the chain that starts with the holder of a key. */
-export function blockedByHolder(engine: EngineAccess, holder: string): Promise<BlockedBy | undefined> {
-  return chainFrom(engine, [{ id: holder, via: "key" }]);
+/** Returns the chain that starts with the holder of a key. With `isLocal`, it ends at the border of this partition. */
+export function blockedByHolder(
+  engine: EngineAccess,
+  holder: string,
+  { isLocal = false }: { readonly isLocal?: boolean } = {},
+): Promise<BlockedBy | undefined> {
+  return chainFrom(engine, [{ id: holder, via: "key" }], isLocal);
 }
 
-async function chainFrom(engine: EngineAccess, first: readonly Next[]): Promise<BlockedBy | undefined> {
-  const search = new ChainSearch(engine);
+async function chainFrom(
+  engine: EngineAccess,
+  first: readonly Next[],
+  isLocal = false,
+): Promise<BlockedBy | undefined> {
+  const search = new ChainSearch(engine, isLocal);
   await search.follow(first, []);
   if (search.found === undefined) return undefined;
   const { urgency: _urgency, ...found } = search.found;
@@ -81,9 +89,11 @@ export const BLOCKER: Part<string, Link | undefined> = {
 class ChainSearch {
   found: Chain | undefined;
   readonly #engine: EngineAccess;
+  readonly #isLocal: boolean;
   readonly #seen = new Set<string>();
 
-  constructor(engine: EngineAccess) {
+  constructor(engine: EngineAccess, isLocal: boolean) {
+    this.#isLocal = isLocal;
     this.#engine = engine;
   }
 
@@ -100,6 +110,7 @@ class ChainSearch {
   }
 
   async #visit(id: string, via: Blocker["via"], path: readonly Blocker[]): Promise<boolean> {
+    if (this.#isLocal && this.#engine.tables.partitions.remoteOwnerOf(id) !== undefined) return false;
     if (this.#seen.has(id) || this.#seen.size >= SEEN_MAX) return true;
     this.#seen.add(id);
     const link = await askOwner(this.#engine, id, BLOCKER, id);

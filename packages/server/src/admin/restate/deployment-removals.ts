@@ -7,6 +7,7 @@ import { HoldfastError, parseDeploymentId } from "@holdfast/protocol";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { boolean, invalid, list, required, text } from "../../http/json-request.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
+import { proposeRemoval, useBeforeRemoval, type DeploymentUse } from "../deployments/deployment-use.ts";
 import { jsonOf } from "../exchange.ts";
 import type { RestateAnswer, RestateExchange } from "./exchange.ts";
 import { messageOf } from "./refusal.ts";
@@ -38,9 +39,10 @@ export async function removeDeployments(exchange: RestateExchange): Promise<Rest
   }
   const unique = [...new Set(ids)];
   const failed: Failed[] = [];
+  const use = await useBeforeRemoval(engine, force);
   for (let at = 0; at < unique.length; at += SLICE) {
     const slice = unique.slice(at, at + SLICE);
-    const results = await Promise.all(slice.map((id) => removeOne(engine, id, force)));
+    const results = await Promise.all(slice.map((id) => removeOne(engine, use, id, force)));
     failed.push(...results.filter((result) => result !== undefined));
     await nextTurn();
   }
@@ -48,8 +50,13 @@ export async function removeDeployments(exchange: RestateExchange): Promise<Rest
   return { body: { succeeded: unique.filter((id) => !kept.has(id)), failed } };
 }
 
-async function removeOne(engine: EngineAccess, id: string, force: boolean): Promise<Failed | undefined> {
-  const outcome = await engine.propose({ kind: "remove-deployment", id, force });
+async function removeOne(
+  engine: EngineAccess,
+  use: DeploymentUse,
+  id: string,
+  force: boolean,
+): Promise<Failed | undefined> {
+  const outcome = await proposeRemoval(engine, use, id, force);
   if (outcome.ok) return undefined;
   return {
     deployment_id: id,

@@ -7,6 +7,7 @@ import { lowerCased } from "../../base/header-names.ts";
 import { anything, boolean, record, required, text } from "../../http/json-request.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
 import { allDeployments, requireDeployment } from "../deployments/deployment-lookup.ts";
+import { proposeRemoval, useBeforeRemoval } from "../deployments/deployment-use.ts";
 import { readUrl, requireHeaders } from "../deployments/deployments.ts";
 import { param } from "../exchange.ts";
 import { protocolVersions, restateDeployment } from "./deployment-view.ts";
@@ -84,11 +85,8 @@ export async function registerDeployment(exchange: RestateExchange): Promise<Res
 export async function removeDeployment(exchange: RestateExchange): Promise<RestateAnswer> {
   const { engine } = exchange;
   const { id } = requireDeployment(engine.tables, param(exchange, "id"));
-  const outcome = await engine.propose({
-    kind: "remove-deployment",
-    id,
-    force: queryFlag(exchange, "force"),
-  });
+  const force = queryFlag(exchange, "force");
+  const outcome = await proposeRemoval(engine, await useBeforeRemoval(engine, force), id, force);
   if (!outcome.ok) throw refusalOf(outcome, { deploymentId: id });
   return { status: 202 };
 }

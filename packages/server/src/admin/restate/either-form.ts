@@ -6,6 +6,7 @@
 import { HoldfastError } from "@holdfast/protocol";
 
 import { boolean, readFields, required, text } from "../../http/json-request.ts";
+import { deploymentUse } from "../deployments/deployment-use.ts";
 import { deploymentInfo, readUrl, registerDeployment } from "../deployments/deployments.ts";
 import { jsonOf, param, type AdminRoute } from "../exchange.ts";
 import { changeDeployment, updateDeployment } from "./deployment-update.ts";
@@ -35,13 +36,15 @@ export const updateInEitherForm: AdminRoute = async (exchange) => {
   const url = readUrl(required(given.url, "url"));
   const { dryRun = false } = given;
   const unchanged = { headers: undefined, http11Only: false, isLambda: undefined, isOverwriting: false };
+  const use = await deploymentUse(exchange.engine);
+  if (dryRun) use.whole();
   try {
     const row = await changeDeployment(exchange, param(exchange, "id"), {
       ...unchanged,
       url,
       isDryRun: dryRun,
     });
-    return { body: { ...deploymentInfo(exchange.engine, row), ...(dryRun ? { dryRun } : {}) } };
+    return { body: { ...deploymentInfo(use, row), ...(dryRun ? { dryRun } : {}) } };
   } catch (error) {
     if (!(error instanceof RestateRefusal)) throw error;
     throw new HoldfastError("deployment-incompatible", { url, reason: error.message });

@@ -12,7 +12,7 @@ import { risksOf } from "./roll-back-risks.ts";
 
 /** Returns the warnings for a rollback. `found` is the manifest that the target's address currently serves. */
 export function warningsOf(
-  engine: Pick<EngineAccess, "tables" | "store" | "health">,
+  engine: ReleaseSource & Pick<EngineAccess, "health">,
   legs: readonly [Leg, ...Leg[]],
   found: EndpointManifest,
 ): readonly string[] {

@@ -8,14 +8,18 @@ import { HANDLER_RULE, HoldfastError, type EndpointManifest, type RollBack } fro
 
 import { iso } from "../../base/shown-time.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
+import { runEverywhere, type Job } from "../../engine/partition-jobs.ts";
 import type { ServiceReleases } from "../../history/releases.ts";
 import { boolean, invalid, readFields, text } from "../../http/json-request.ts";
 import { requireDeployment, wholeDeploymentId } from "../deployments/deployment-lookup.ts";
+import { deploymentUse } from "../deployments/deployment-use.ts";
 import { requireReleases, switchRefusal } from "../deployments/releases.ts";
 import { jsonOf, param, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
 import { countInvocations } from "../invocations/invocation-counts.ts";
 import { description, pausesIn } from "../limit-rules.ts";
-import { failedSinceRelease } from "./failed-since-release.ts";
+import { sumOf } from "../partitions/gather.ts";
+import { failedEverywhere } from "./failed-everywhere.ts";
+import { failedSinceRelease, periodsOf } from "./failed-since-release.ts";
 import { leftBy, legsOf, replacedAt, undoOf, type Leg } from "./roll-back-legs.ts";
 import type { Wanted } from "./roll-back-order.ts";
 import { chooseTarget, verifyServed } from "./roll-back-target.ts";
@@ -48,7 +52,9 @@ export async function rollBackService(exchange: AdminExchange): Promise<AdminAns
     ...planned,
     ...judged,
     ...notStarted,
-    failed: await failedSinceRelease(engine, legs),
+    failed: await (engine.partitions === undefined
+      ? failedSinceRelease(engine, legs)
+      : failedEverywhere(engine, legs.flatMap(periodsOf))),
     pauses: services.flatMap((service) => pausesIn(engine.tables, `${HANDLER_RULE}${service}/`).pauses ?? []),
   };
   return { body };
@@ -66,7 +72,8 @@ async function begin(exchange: AdminExchange) {
   const reason = (given.reason ?? given.because ?? operator.reason ?? "").trim();
   if (!dryRun && reason === "")
     throw invalid('a rollback requires a reason in the field "reason"', { field: "because" });
-  const asked = requireReleases(engine, param(exchange, "service"));
+  const use = (await deploymentUse(engine, true)).whole();
+  const asked = requireReleases(use, param(exchange, "service"));
   const chosen = chooseTarget(tables, asked, given.to).target;
   requireUnchanged(engine, asked, chosen.info.id, given.from);
   return await exchange.deployments.change(
@@ -75,11 +82,11 @@ async function begin(exchange: AdminExchange) {
       const found = await verifyServed(engine, asked, chosen);
       return async () => {
         // Check again, because the history may have changed during discovery. No other deployment change can start now.
-        const history = requireReleases(engine, asked.service);
+        const history = requireReleases(use, asked.service);
         requireUnchanged(engine, history, chosen.info.id, asked.current.info.id);
         const { target, why, skipped } = chooseTarget(tables, history, given.to);
         if (target.info.id !== chosen.info.id) throw contended(history);
-        const legs = legsOf(engine, history, target, to);
+        const legs = legsOf(use, history, target, to);
         const code = { ...to, manifest: found };
         const record = registrationOf(code, legs);
         const tried =
@@ -104,7 +111,7 @@ async function begin(exchange: AdminExchange) {
             wasBack: leg.history.current === leg.target,
           })),
           breaks: tried?.detail?.notes ?? [],
-          warnings: warningsOf(engine, legs, found),
+          warnings: warningsOf(use, legs, found),
           undo: undoOf(legs),
         };
         const wanted = wantedOf(to.id, legs, unchecked);
@@ -179,6 +186,16 @@ function wantedOf(to: string, legs: readonly Leg[], unchecked: boolean): Wanted 
   return { to, services: legs.map(({ history }) => history.service), sources, unchecked };
 }
 
+type NotBegun = { notBegun: number; delayed: number };
+/** `handlers` are those of the target. Delayed calls are counted only if `createdAfter` is set. */
+type Counted = {
+  readonly service: string;
+  readonly handlers: readonly string[];
+  readonly createdAfter: number | undefined;
+};
+
+export const NOT_BEGUN: Job<readonly Counted[], NotBegun> = { job: "not-begun" };
+
 /**
  * Counts the calls that have not started. Omits calls to handlers that the target does not have, because a separate warning
  * reports those calls.
@@ -188,17 +205,26 @@ async function notBegun(
   legs: readonly Leg[],
   target: EndpointManifest,
 ): Promise<Pick<RollBack, "notBegun" | "delayed">> {
-  const sums = { notBegun: 0, delayed: 0 };
-  for (const leg of legs) {
+  const services = legs.map((leg): Counted => {
     const { service, current } = leg.history;
     const handlers = target.services.find(({ name }) => name === service)?.handlers ?? [];
+    const createdAfter = current === leg.target ? undefined : replacedAt(leg) - 1;
+    return { service, handlers: handlers.map(({ name }) => name), createdAfter };
+  });
+  if (engine.partitions === undefined) return await ownNotBegun(engine, services);
+  const parts = await runEverywhere(engine, NOT_BEGUN, services);
+  return { notBegun: sumOf(parts, (part) => part.notBegun), delayed: sumOf(parts, (part) => part.delayed) };
+}
+
+export async function ownNotBegun(engine: EngineAccess, services: readonly Counted[]): Promise<NotBegun> {
+  const sums = { notBegun: 0, delayed: 0 };
+  for (const { service, handlers, createdAfter } of services) {
     const add = (field: keyof typeof sums, filter: Parameters<typeof countInvocations>[1]) =>
       countInvocations(engine, { service, ...filter }, ({ deployment, handler }, count) => {
-        if (deployment === "" && handlers.some(({ name }) => name === handler)) sums[field] += count;
+        if (deployment === "" && handlers.includes(handler)) sums[field] += count;
       });
     await add("notBegun", { status: ["queued", "ready"] });
-    if (current !== leg.target)
-      await add("delayed", { status: ["scheduled"], createdAfter: replacedAt(leg) - 1 });
+    if (createdAfter !== undefined) await add("delayed", { status: ["scheduled"], createdAfter });
   }
   return sums;
 }

@@ -3,6 +3,8 @@
  * entry and the rollback order. The order is a stored request to move the in-flight invocations. After a crash, either
  * nothing has happened, or the next process finds the order and resumes it. The order is removed when no potentially
  * compatible invocation remains, or when new calls are routed to another release.
+ *
+ * Partition 0 stores the order, and runs each round in all partitions. It keeps the order until all of them have finished.
  */
 
 import { setTimeout as wait } from "node:timers/promises";
@@ -25,13 +27,16 @@ import {
 } from "@holdfast/protocol";
 
 import { auditDocument } from "../../engine/audit-entry.ts";
-import { documentsUnder } from "../../engine/documents.ts";
+import { documentsUnder, documentText } from "../../engine/documents.ts";
 import type { Code, EngineAccess } from "../../engine/engine-access.ts";
+import { runEverywhere, serveJob, type Job } from "../../engine/partition-jobs.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
 import type { BulkDeps } from "../actions/bulk-actions.ts";
 import { checkedInvocation, checkInvocations, type CheckOptions } from "../check/check.ts";
+import { mergeGroups, mergeTags } from "../check/merge-reports.ts";
 import { changeAction } from "../operator-actions.ts";
 import type { Operator } from "../operators.ts";
+import { sumOf } from "../partitions/gather.ts";
 import { moveInvocations } from "./move-invocations.ts";
 import {
   orderDocument,
@@ -117,8 +122,44 @@ export class Tally {
   }
 }
 
+type Round = { readonly judged: Judged; readonly left: readonly string[] | undefined };
+
+const ROUND: Job<{ readonly order: Order; readonly ids: readonly string[] | undefined }, Round> = {
+  job: "roll-back",
+};
+export const JUDGE_BACK: Job<
+  { readonly code: Code; readonly wanted: Pick<Wanted, "sources" | "unchecked"> },
+  Judged
+> = { job: "judge-back" };
+
+function mergeJudged(parts: readonly Judged[]): Judged {
+  const sum = (field: Exclude<keyof Judged["going"], "tags">): number =>
+    sumOf(parts, ({ going }) => going[field]);
+  return {
+    going: {
+      count: sum("count"),
+      waiting: sum("waiting"),
+      running: sum("running"),
+      held: sum("held"),
+      unchecked: sum("unchecked"),
+      tags: mergeTags(parts.flatMap(({ going }) => going.tags)),
+    },
+    staying: mergeGroups(parts.flatMap(({ staying }) => staying)),
+  };
+}
+
 /** Reports which invocations a rollback to `code` would move. Changes nothing. */
 export async function judgeBack(
+  engine: EngineAccess,
+  code: Code,
+  wanted: Pick<Wanted, "sources" | "unchecked">,
+  isStopped: () => boolean,
+): Promise<Judged> {
+  if (engine.partitions === undefined) return await judgeOwn(engine, code, wanted, isStopped);
+  return mergeJudged(await runEverywhere(engine, JUDGE_BACK, { code, wanted }, isStopped));
+}
+
+export async function judgeOwn(
   engine: EngineAccess,
   code: Code,
   { sources, unchecked }: Pick<Wanted, "sources" | "unchecked">,
@@ -163,6 +204,9 @@ export class RollBacks implements RollBackRunner {
   constructor(deps: RollBackDeps, closing: AbortSignal | undefined) {
     this.#deps = deps;
     this.#closing = closing;
+    serveJob(deps.engine, closing, ROUND, ({ order, ids }, isStopped) =>
+      this.#ownRound(order, ids, isStopped),
+    );
     for (const { key, text } of documentsUnder(deps.engine.tables, ORDERS, ORDERS_MAX)) {
       const order = orderDocument.tryRead(key, text);
       if (order instanceof HoldfastError) deps.onDefect(order);
@@ -191,7 +235,14 @@ export class RollBacks implements RollBackRunner {
     );
     const order = { ...wanted, audit: entry, newestReleases };
     const documents = [{ key: ORDERS + entry.id, text: orderDocument.write(order) }, auditDocument(entry)];
-    const outcome = await engine.propose(registration ?? { kind: "keep-documents" }, documents);
+    const outcome = await engine
+      .propose(registration ?? { kind: "keep-documents" }, documents)
+      .catch((error: unknown) => {
+        // The order is stored even if another partition has not applied the registration yet.
+        if (engine.partitions !== undefined && documentText(tables, ORDERS + entry.id) !== undefined)
+          void this.#finish(order, undefined);
+        throw error;
+      });
     if (!outcome.ok) throw refusalOf(outcome, { url: engine.tables.deployments.get(to)?.url ?? "" });
     onAction(changeAction(entry));
     return order;
@@ -243,16 +294,28 @@ export class RollBacks implements RollBackRunner {
     return this.#closing?.aborted === true;
   }
 
-  async #round(
+  async #round(order: Order, ids: readonly string[] | undefined): Promise<Round> {
+    const { engine } = this.#deps;
+    const isClosing = (): boolean => this.#isClosing();
+    if (engine.partitions === undefined) return await this.#ownRound(order, ids, isClosing);
+    const parts = await runEverywhere(engine, ROUND, { order, ids }, isClosing);
+    return {
+      judged: mergeJudged(parts.map(({ judged }) => judged)),
+      left: parts.some(({ left }) => left === undefined) ? undefined : parts.flatMap(({ left = [] }) => left),
+    };
+  }
+
+  async #ownRound(
     order: Order,
     ids: readonly string[] | undefined,
-  ): Promise<{ readonly judged: Judged; readonly left: readonly string[] | undefined }> {
+    isAborted: () => boolean,
+  ): Promise<Round> {
     const { engine } = this.#deps;
     const { to, sources, unchecked } = order;
     const tally = new Tally(engine, to, unchecked, ids);
     const busy: Array<readonly string[]> = [];
     for (const { service, from } of sources) {
-      const isStopped = (): boolean => this.#isClosing() || !isInForce(engine.tables, order, service);
+      const isStopped = (): boolean => isAborted() || !isInForce(engine.tables, order, service);
       if (isStopped()) continue;
       const moves = await moveInvocations(engine, to, {
         filter: { service, deployment: from, ...(ids && { ids }) },
@@ -265,7 +328,7 @@ export class RollBacks implements RollBackRunner {
     }
     return {
       judged: tally.result(),
-      left: this.#isClosing() ? undefined : [...busy.flat(), ...tally.unanswered],
+      left: isAborted() ? undefined : [...busy.flat(), ...tally.unanswered],
     };
   }
 }

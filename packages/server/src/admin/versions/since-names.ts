@@ -7,8 +7,10 @@ import type { DeploymentRow } from "@holdfast/engine";
 import type { SinceName } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
+import { runEverywhere, type Job } from "../../engine/partition-jobs.ts";
 import { checkInvocations, matchesJournal, type CheckOptions } from "../check/check.ts";
 import { allDeployments } from "../deployments/deployment-lookup.ts";
+import { sumOf } from "../partitions/gather.ts";
 
 const EXAMPLES_MAX = 10;
 
@@ -20,10 +22,37 @@ type Use = { readonly handlers: Set<string>; neededBy: number; readonly examples
  */
 type Unsure = { readonly handler: string; readonly asked: readonly string[] };
 
+type SinceUses = { readonly uses: ReadonlyMap<string, Use>; readonly unsure: readonly Unsure[] };
+
+export const SINCE_USES: Job<undefined, SinceUses> = { job: "since-uses" };
+
 export async function sinceNames(
   engine: EngineAccess,
-  { isStopped }: Pick<CheckOptions, "isStopped"> = {},
+  options: Pick<CheckOptions, "isStopped"> = {},
 ): Promise<readonly SinceName[]> {
+  const parts =
+    engine.partitions === undefined
+      ? [await ownSinceUses(engine, options)]
+      : await runEverywhere(engine, SINCE_USES, undefined, options.isStopped);
+  const unsure = parts.flatMap((part) => part.unsure);
+  return Array.from(new Set(parts.flatMap(({ uses }) => [...uses.keys()])), (name) => {
+    const uses = parts.flatMap((part) => part.uses.get(name) ?? []);
+    const handlers = new Set(uses.flatMap((use) => [...use.handlers]));
+    return {
+      name,
+      handlers: [...handlers].toSorted(),
+      neededBy: sumOf(uses, ({ neededBy }) => neededBy),
+      cannotTell: unsure.filter(({ handler, asked }) => handlers.has(handler) && !asked.includes(name))
+        .length,
+      examples: uses.flatMap(({ examples }) => examples).slice(0, EXAMPLES_MAX),
+    };
+  }).toSorted((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+export async function ownSinceUses(
+  engine: EngineAccess,
+  { isStopped }: Pick<CheckOptions, "isStopped">,
+): Promise<SinceUses> {
   const { tables } = engine;
   const uses = new Map<string, Use>();
   const useOf = (name: string, handler: string): Use => {
@@ -59,13 +88,7 @@ export async function sinceNames(
       });
     }
   }
-  return Array.from(uses, ([name, { handlers, neededBy, examples }]) => ({
-    name,
-    handlers: [...handlers].toSorted(),
-    neededBy,
-    cannotTell: unsure.filter(({ handler, asked }) => handlers.has(handler) && !asked.includes(name)).length,
-    examples,
-  })).toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  return { uses, unsure };
 }
 
 /**

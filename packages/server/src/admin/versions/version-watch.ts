@@ -88,6 +88,8 @@ export class VersionWatch {
   #registered: string | undefined = undefined;
   /** Deployments whose code may have been replaced, and whose invocations have not been checked against it yet. */
   readonly #replaced = new Set<string>();
+  /** The revisions of each deployment when they were last compared. Only partitions other than 0 track them. */
+  #revisions = new Map<string, string>();
   #places: readonly Place[] = [];
   readonly #unfit = new Map<string, Unfit>();
   /** Invocations that cannot move to the latest code. */
@@ -113,6 +115,7 @@ export class VersionWatch {
       if (live > 0) this.#replaced.add(id);
       else this.#recordCheck([]);
     }
+    this.#followReplacements();
     this.#timer = setInterval(() => this.#look(), LOOK_MS).unref();
   }
 
@@ -206,7 +209,20 @@ export class VersionWatch {
     return this.#round;
   }
 
+  /** Only partition 0 receives the request that replaces code. The other partitions see that its revisions have changed. */
+  #followReplacements(): void {
+    const { tables } = this.#engine;
+    if (tables.partitions.isCoordinator) return;
+    const before = this.#revisions;
+    this.#revisions = new Map(
+      allDeployments(tables).map(({ id, revisions }) => [id, JSON.stringify(revisions)]),
+    );
+    for (const [id, revisions] of this.#revisions)
+      if ((before.get(id) ?? revisions) !== revisions) this.#replaced.add(id);
+  }
+
   async #doRound(): Promise<void> {
+    this.#followReplacements();
     const registered = this.#registeredNow();
     const hasChanged = registered !== this.#registered || this.#replaced.size > 0;
     this.#registered = registered;

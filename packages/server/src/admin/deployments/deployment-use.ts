@@ -1,0 +1,118 @@
+/** Collects how all partitions use the deployments. Each partition counts only its own invocations and their outcomes. */
+
+import { releaseHistory, type DeploymentRow, type Outcome, type StoredRelease } from "@holdfast/engine";
+import { counted, HoldfastError } from "@holdfast/protocol";
+import type { InvocationCount } from "@holdfast/storage";
+
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import { tryEverywhere, type Job } from "../../engine/partition-jobs.ts";
+import type { ReleaseSource } from "../../history/releases.ts";
+import type { AdminSettings } from "../admin-settings.ts";
+import { allDeployments } from "./deployment-lookup.ts";
+
+type PartitionUse = {
+  readonly live: ReadonlyMap<string, number>;
+  readonly away: ReadonlySet<string>;
+  readonly releases: ReadonlyMap<string, readonly StoredRelease[]>;
+  readonly groups: readonly InvocationCount[];
+};
+
+/** The input is true if the caller also needs the release outcomes and the invocation counts. */
+export const USE: Job<boolean, PartitionUse> = { job: "deployment-use" };
+
+export async function ownUse(
+  engine: EngineAccess,
+  { versions }: AdminSettings,
+  withReleases: boolean,
+): Promise<PartitionUse> {
+  const { tables, store } = engine;
+  const services = withReleases ? [...tables.services.keys()] : [];
+  const use = {
+    live: new Map(allDeployments(tables).map(({ id, live }) => [id, live])),
+    away: versions?.away() ?? new Set<string>(),
+    releases: new Map(services.map((name) => [name, releaseHistory(tables, name)?.releases ?? []])),
+    groups: withReleases ? store.countInvocations() : [],
+  };
+  // A crash could undo the completion of the last invocation on a deployment.
+  await new Promise<void>((resolve, reject) => engine.whenDurable(resolve, reject));
+  return use;
+}
+
+/** Combines the current rows of this partition with a snapshot of the other partitions. */
+export class DeploymentUse implements ReleaseSource {
+  readonly tables: ReleaseSource["tables"];
+  readonly store: ReleaseSource["store"];
+  /** The partitions that did not respond. */
+  readonly unavailable: readonly number[];
+  readonly #engine: EngineAccess;
+  readonly #others: readonly PartitionUse[];
+
+  constructor(engine: EngineAccess, all: ReadonlyArray<PartitionUse | undefined> = []) {
+    const own = engine.tables.partitions.placement?.partition;
+    const others = all.filter((_, partition) => partition !== own).filter((use) => use !== undefined);
+    this.tables = engine.tables;
+    this.store = {
+      countInvocations: () => [...engine.store.countInvocations(), ...others.flatMap(({ groups }) => groups)],
+    };
+    this.unavailable = all.flatMap((use, partition) => (use === undefined ? [partition] : []));
+    this.#engine = engine;
+    this.#others = others;
+  }
+
+  /** Returns the number of in-flight invocations that are pinned to a deployment. */
+  live({ id, live }: Readonly<DeploymentRow>): number {
+    return this.#others.reduce((sum, use) => sum + (use.live.get(id) ?? 0), live);
+  }
+
+  isAwayElsewhere(id: string): boolean {
+    return this.#others.some(({ away }) => away.has(id));
+  }
+
+  releasesElsewhere(service: string): readonly StoredRelease[] {
+    return this.#others.flatMap(({ releases }) => releases.get(service) ?? []);
+  }
+
+  health(): ReturnType<EngineAccess["health"]> {
+    return this.#engine.health();
+  }
+
+  /** Throws unless all partitions have responded. */
+  whole(): this {
+    const [partition] = this.unavailable;
+    if (partition === undefined) return this;
+    const hint = "Nothing was changed. Run holdfast health to find the cause, and then retry.";
+    throw new HoldfastError("partition-unavailable", { partition }, { hint });
+  }
+}
+
+export async function deploymentUse(engine: EngineAccess, withReleases = false): Promise<DeploymentUse> {
+  if (engine.partitions === undefined) return new DeploymentUse(engine);
+  return new DeploymentUse(engine, await tryEverywhere(engine, USE, () => withReleases));
+}
+
+/** Returns the use that a removal must respect. Without force, it throws unless all partitions respond. */
+export async function useBeforeRemoval(engine: EngineAccess, force: boolean): Promise<DeploymentUse> {
+  for (;;) {
+    const { configVersion } = engine.tables.partitions;
+    const use = await deploymentUse(engine);
+    if (force) return use;
+    use.whole();
+    // A deployment that was replaced in the meantime may have received calls after it was counted.
+    if (engine.tables.partitions.configVersion === configVersion) return use;
+  }
+}
+
+/** Proposes the removal of a deployment. The state machine checks only the invocations of this partition. */
+export async function proposeRemoval(
+  engine: EngineAccess,
+  use: DeploymentUse,
+  id: string,
+  force: boolean,
+): Promise<Outcome> {
+  const row = engine.tables.deployments.get(id);
+  if (force || row === undefined || use.live(row) === row.live)
+    return await engine.propose({ kind: "remove-deployment", id, force });
+  const pinned = counted(use.live(row), "in-flight invocation is", "in-flight invocations are");
+  const message = `${id} is in use: ${pinned} pinned to it, and would be paused if it were removed. First wait for it to drain or resume its invocations on another deployment. To remove it anyway, use force`;
+  return { ok: false, code: "deployment-in-use", message };
+}

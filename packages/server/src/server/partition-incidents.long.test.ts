@@ -1,0 +1,146 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { json } from "node:stream/consumers";
+import { it } from "node:test";
+
+import { object, TerminalError } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
+
+import { adminRequests, sendTo } from "./testing/admin-requests.ts";
+import { servePartitions } from "./testing/partitions.ts";
+
+const node = object("node", {
+  visit: async (ctx, [next, ...rest]: string[]) =>
+    next === undefined ? "done" : await ctx.call(node.visit, next, rest),
+  sleep: async (ctx) => await ctx.sleep("1h"),
+  callSleeper: async (ctx, key: string) => await ctx.call(node.sleep, key),
+  attach: async (ctx, id: string) => await ctx.attach(id),
+  sendAndAttach: async (ctx, key: string) =>
+    await ctx.attach(await ctx.send(node.attach, key, ctx.invocationId)),
+  broken: async () => {
+    throw new Error("the bank is down");
+  },
+  refund: async (ctx) => {
+    const undo = () => {
+      throw new TerminalError("the refund was rejected");
+    };
+    await ctx.run("charge", () => 1, { undo });
+    throw new TerminalError("out of stock");
+  },
+});
+
+async function world(t, settings = {}) {
+  const partitions = await servePartitions(t, [node], settings);
+  const { servers, ingressUrls, keyIn, partitionOf } = partitions;
+  const admin = adminRequests(partitions.adminUrl);
+  const rowOf = (id: string) => servers[partitionOf(id)].engine.tables.invocations.get(id);
+  const begin = (partition: number, prefix: string, handler: string, input?: unknown) =>
+    sendTo(`${ingressUrls[0]}/node/${keyIn(partition, prefix)}/${handler}`, input);
+  const openWhen = async (isReady) => {
+    let open;
+    const look = async () => {
+      await Promise.all(servers.map((server) => server?.engine.checkpoint()));
+      ({ open } = await admin.ok("GET", "/incidents"));
+      return isReady(open);
+    };
+    await until(look, () => JSON.stringify(open), { pauseMs: 200 });
+    return open;
+  };
+  return { ...partitions, ...admin, rowOf, begin, openWhen };
+}
+
+it("reports cycles of calls, locks and attaches across partitions, but not long waits", async (t) => {
+  const { begin, keyIn, openWhen, ok, rowOf, stop } = await world(t);
+  await begin(1, "long", "callSleeper", keyIn(2, "long"));
+  await begin(1, "long", "visit", []);
+  const holder = await begin(1, "a", "visit", [keyIn(2, "a"), keyIn(0, "a"), keyIn(1, "a")]);
+  await begin(0, "b", "sendAndAttach", keyIn(2, "b"));
+  const open = await openWhen((all) => all.length >= 2);
+  assert.deepEqual(
+    open.map(({ kind, calls }) => [kind, calls]),
+    [
+      ["deadlock", 4],
+      ["deadlock", 2],
+    ],
+  );
+  const [{ cause, actions }] = open;
+  for (const partition of [0, 1, 2])
+    assert.ok(cause.includes(`node/${keyIn(partition, "a")}/visit (inv_`), cause);
+  const [victim] = actions[0].filter.ids;
+  assert.equal(rowOf(victim).status, "queued");
+  await ok("POST", `/invocations/${victim}/cancel`, {});
+  await until(() => rowOf(holder).status === "completed");
+  assert.equal((await openWhen((all) => all.length === 1))[0].id, open[1].id);
+
+  // The lock holder in partition 1 waits for partition 2, which must not make partition 1 look unavailable.
+  await stop(2);
+  const [worst] = await openWhen((all) => all.length > 1);
+  assert.equal(worst.title, "Partition 2 is not responding");
+});
+
+it("reports one incident for calls that fail in several partitions, and keeps it while they are down", async (t) => {
+  const { begin, openWhen, stop, ok } = await world(t);
+  const ids = await Promise.all([1, 2].map((partition) => begin(partition, "a", "broken")));
+  const [incident] = await openWhen((all) => all.length === 1 && all[0].calls === 2);
+  assert.match(incident.impact, /^2 calls are affected in 2 partitions/);
+  const retry = incident.actions.find(({ kind }) => kind === "retry");
+  assert.deepEqual(retry.filter.ids.toSorted(), ids.toSorted());
+
+  const { series } = await ok("GET", "/history?last=10m&kinds=calls&by=server");
+  assert.deepEqual(
+    series.map(({ points }) => points.reduce((sum, [, count]) => sum + count, 0)),
+    [2],
+  );
+
+  await Promise.all([stop(1), stop(2)]);
+  const open = await openWhen((all) => all.length > 1);
+  assert.deepEqual([open[0].title, open[0].severity], ["Partitions 1, 2 are not responding", "page"]);
+  assert.ok(open.some(({ id }) => id === incident.id));
+});
+
+it("alerts once about failed undo steps in several partitions, and closes all parts on acknowledgement", async (t) => {
+  const alerts = [];
+  const take = async (req, res) => {
+    alerts.push(await json(req));
+    res.end();
+  };
+  const receiver = createServer((req, res) => void take(req, res)).listen(0, "127.0.0.1");
+  await once(receiver, "listening");
+  t.after(() => receiver.close());
+  const { begin, openWhen, ok, send, rowOf, stop, start } = await world(t, {
+    "incidents.webhook": `http://127.0.0.1:${receiver.address().port}/`,
+  });
+  const refund = async (partition: number, prefix: string) => {
+    const id = await begin(partition, prefix, "refund");
+    await until(() => rowOf(id).status === "completed");
+    return id;
+  };
+  const undos = async (calls: number) => {
+    const isUndo = ({ kind }) => kind === "undo";
+    return (await openWhen((all) => (all.find(isUndo)?.calls ?? 0) === calls)).find(isUndo);
+  };
+  const ids = [await refund(0, "a"), await refund(1, "a"), await refund(2, "a")];
+  const { id, invocations } = await undos(3);
+  assert.deepEqual(invocations.toSorted(), ids.toSorted());
+  await until(() => alerts.length > 0);
+
+  await stop(1);
+  await start(1);
+  await refund(2, "b");
+  assert.equal((await undos(4)).id, id);
+  assert.match((await send("POST", `/incidents/${id}/acknowledge`, { calls: 3 })).text, /incident-changed/);
+  await ok("POST", `/incidents/${id}/acknowledge`, { calls: 4 });
+  await until(() => alerts.some(({ event }) => event === "healed"));
+  assert.deepEqual(
+    alerts.map(({ event }) => event),
+    ["began", "healed"],
+  );
+
+  await ok("POST", `/incidents/${id}/unacknowledge`, {});
+  await refund(1, "c");
+  assert.equal((await undos(5)).id, id);
+  await ok("POST", `/incidents/${id}/acknowledge`, {});
+  await refund(1, "d");
+  assert.notEqual((await undos(1)).id, id);
+});
