@@ -180,6 +180,33 @@ describe("a handler rule with several partitions", () => {
     assert.equal(mustSuspend(), true);
   });
 
+  it("applies a rule for an object key to all of its scopes, in place of the handler's rule", () => {
+    const { all, set, invoke, ids, running, inStatus } = prepare({ sliceSize: 2 });
+    const call = (partition: number, prefix: string) =>
+      ids.push(all.invoke("mail/a:b/send", { scope: all.keyIn(partition, prefix) }));
+    const runningOfKey = () => running().filter((id) => all.row(id).target.key === "a:b");
+    for (const partition of [1, 2]) call(partition, "early");
+    set(HANDLER, { concurrency: 1 });
+    set("handler:mail/a:b/*", { concurrency: 3 });
+    all.settle();
+    for (const partition of NUMBERS) for (const prefix of ["s", "t"]) call(partition, prefix);
+    for (const partition of NUMBERS) invoke(partition);
+    for (const _ of NUMBERS) {
+      all.settle();
+      assert.deepEqual([runningOfKey().length, running().length], [3, 4]);
+      all.attempt(runningOfKey()[0]).return("");
+    }
+    all.settle();
+    set("handler:mail/a:b/*", undefined);
+    for (const expected of [3, 2, 1, 1, 1, 1, 1, 1, 1, 0]) {
+      all.settle();
+      all.attempt(running()[0]).return("");
+      all.settle();
+      assert.equal(running().length, expected);
+    }
+    assert.equal(inStatus("completed").length, ids.length);
+  });
+
   it("keeps the rate debt of all partitions when they grow", async () => {
     const { all, logs, set, invoke } = prepare();
     set(SERVICE, { rate: "1/1h" });
