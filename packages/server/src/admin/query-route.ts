@@ -44,10 +44,11 @@ export async function answerQuery(exchange: AdminExchange): Promise<undefined> {
   const { partitions } = engine;
   const collect =
     partitions &&
-    (async () => ({
-      count: partitions.placement.count,
-      rows: await rowsOfOthers(partitions, request, queries.limits.timeMs),
-    }));
+    (async () => {
+      const now = Date.now();
+      const rows = await rowsOfOthers(partitions, { ...request, now }, queries.limits.timeMs);
+      return { count: partitions.placement.count, now, rows };
+    });
   try {
     const { chunks } = await queries.run({ ...request, path, format }, gone.signal, freshen, collect);
     sendBytes(res, 200, CONTENT_TYPES[format], chunks);
@@ -61,10 +62,10 @@ export async function answerQuery(exchange: AdminExchange): Promise<undefined> {
 export async function exportQueryRows(
   engine: EngineAccess,
   settings: AdminSettings,
-  request: RowsRequest,
+  { now, ...request }: RowsRequest,
 ): Promise<readonly Uint8Array[]> {
   const { queries, path, freshen } = requireQueries(engine, settings);
-  const partitions = { count: engine.partitions?.placement.count ?? 1 };
+  const partitions = { count: engine.partitions?.placement.count ?? 1, now };
   try {
     const task = { ...request, path, format: "table", partitions } as const;
     return (await queries.run(task, new AbortController().signal, freshen)).chunks;

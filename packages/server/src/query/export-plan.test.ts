@@ -21,6 +21,17 @@ const PLANS = {
   "SELECT id status FROM sys_invocation ORDER BY status LIMIT 5": STATUS,
   "SELECT DISTINCT id, status FROM sys_invocation LIMIT 5": STATUS,
   "SELECT max(id), status FROM sys_invocation LIMIT 5": STATUS,
+  "SELECT id FROM sys_invocation, w WHERE NOT (w.end > 1 AND status = 'a')": STATUS,
+  "SELECT id FROM sys_invocation, w WHERE status = 'a' AND (w.end > 1) OR w.x": STATUS,
+  "SELECT id FROM sys_invocation, w WHERE status = 'a' AND w.window > 1 OR w.x": STATUS,
+  "SELECT id FROM sys_invocation WHERE status = 'a' WINDOW w AS ()": `${STATUS} WHERE (status = 'a')`,
+  "SELECT id FROM sys_invocation WHERE random() BETWEEN 1 BETWEEN 0 AND 1 AND status": STATUS,
+  "SELECT id, status AS text FROM sys_invocation WHERE text = 'a' AND CAST(id AS text) = 'b'": `${STATUS} WHERE (CAST(id AS text) = 'b')`,
+  "SELECT id FROM 'sys_invocation' WHERE EXISTS (SELECT 1 FROM sys_invocation WHERE status = 'a')": STATUS,
+  "SELECT id FROM sys_invocation 'i' WHERE sys_invocation.status = 'a'": STATUS,
+  "SELECT 1 FROM (SELECT 'A' COLLATE NOCASE AS id) JOIN sys_invocation i USING (id) WHERE id = 'A' AND i.status = 'b'": `${STATUS} WHERE (status = 'b')`,
+  "SELECT id FROM sys_invocation WHERE status > datetime('now', '-1 hour') ORDER BY status LIMIT 5": STATUS,
+  "SELECT id FROM sys_invocation WHERE strftime('%s', status) < unixepoch() AND date(status) > strftime('%Y', id)": `${STATUS} WHERE (date(status) > strftime('%Y', id))`,
 };
 
 for (const [statement, expected] of Object.entries(PLANS)) {

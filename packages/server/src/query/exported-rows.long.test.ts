@@ -40,12 +40,12 @@ it("runs SQL over the rows of all partitions", async (t) => {
   });
 
   /** Runs the tasks of a query in this process. The request above has brought the stores up to date. */
-  const run = (sql: string, options = {}) => {
+  const run = (sql: string, options = {}, now = Date.now()) => {
     const chunksOf = (partition: number, rows?: Uint8Array[]) => {
       const chunks = [];
       const { filePath: path } = servers[partition].engine.store;
       const task = { path, sql, parameters: [], format: "json", hidesPayloads: false, limits: LIMITS };
-      runQuery({ ...task, ...options, partitions: { count: 3, rows } }, (chunk) => chunks.push(chunk));
+      runQuery({ ...task, ...options, partitions: { count: 3, now, rows } }, (chunk) => chunks.push(chunk));
       return chunks;
     };
     return JSON.parse(Buffer.concat(chunksOf(0, [...chunksOf(1), ...chunksOf(2)])).toString()).rows;
@@ -63,6 +63,11 @@ it("runs SQL over the rows of all partitions", async (t) => {
       run(sql).map(({ target }) => ({ target })),
       all.slice(0, 3),
     );
+  });
+
+  await t.test("uses the same time in all partitions", () => {
+    const sql = "SELECT count(*) AS n FROM sys_invocation WHERE created_at < ago('1h')";
+    assert.deepEqual([run(sql), run(sql, {}, Date.now() + 7_200_000)], [[{ n: 0 }], [{ n: 4 }]]);
   });
 
   await t.test("hides payloads in results and in conditions", () => {

@@ -17,6 +17,8 @@ export type QueryLimits = {
 
 export type PartitionsTask = {
   readonly count: number;
+  /** The time for `now()` and `ago()`. A condition must select the same rows in a partition as it does after the copy. */
+  readonly now: number;
   /** The chunks that the other partitions have exported. Without them, the task exports this partition's rows. */
   readonly rows?: readonly Uint8Array[];
 };

@@ -36,6 +36,7 @@ export function runQuery(task: QueryTask, send: (bytes: Uint8Array) => void): nu
       byCaller: comparesColumn(task.sql, CALLER_COLUMN),
     },
     hidesPayloads: task.hidesPayloads,
+    now: task.partitions?.now,
   });
   try {
     let statement = snapshot.prepare(sql);

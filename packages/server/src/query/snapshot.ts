@@ -51,6 +51,8 @@ export type SnapshotOptions = {
   readonly valueBytesMax: number;
   readonly searched: Searched;
   readonly hidesPayloads: boolean;
+  /** The time for `now()` and `ago()`. Defaults to the current time. */
+  readonly now?: number | undefined;
 };
 
 export class Snapshot implements SnapshotRows {
@@ -81,7 +83,7 @@ export class Snapshot implements SnapshotRows {
     const prefix = this.#prefix;
     const authorizer = new QueryAuthorizer(database, prefix);
     this.#authorizer = authorizer;
-    defineHelpers(database);
+    defineHelpers(database, options.now);
     defineTimeFunctions(database);
     this.#defineViewFunctions();
     const rows = authorizer.trusted(() => {

@@ -53,8 +53,7 @@ const TRUNCATED: ReadonlyMap<string, readonly [length: number, rest: string]> = 
 ]);
 
 /** Defines the helper functions. All instants that they return have the same format, so they compare chronologically. */
-export function defineHelpers(database: DatabaseSync): void {
-  const now = Date.now();
+export function defineHelpers(database: DatabaseSync, now = Date.now()): void {
   database.function("now", () => instantCell(now) ?? null);
   database.function("ago", (length) => instantCell(Math.max(1, now - durationOf(String(length)))) ?? null);
   database.function("to_timestamp", (value) => {

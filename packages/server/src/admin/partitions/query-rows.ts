@@ -3,7 +3,7 @@
 import type { PartitionCalls, Procedure } from "../../engine/partition-calls.ts";
 import type { QueryTask } from "../../query/query-task.ts";
 
-export type RowsRequest = Pick<QueryTask, "sql" | "parameters" | "hidesPayloads">;
+export type RowsRequest = Pick<QueryTask, "sql" | "parameters" | "hidesPayloads"> & { readonly now: number };
 
 /** Without a request, the procedure only shows that the partition is available. */
 export const QUERY_ROWS: Procedure<RowsRequest | undefined, readonly Uint8Array[]> = { name: "query-rows" };
