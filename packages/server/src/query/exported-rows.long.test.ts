@@ -70,6 +70,10 @@ it("runs SQL over the rows of all partitions", async (t) => {
     assert.deepEqual([run(sql), run(sql, {}, Date.now() + 7_200_000)], [[{ n: 0 }], [{ n: 4 }]]);
   });
 
+  await t.test("compares a number with text as one partition does", () => {
+    assert.deepEqual(run("SELECT count(*) AS n FROM state WHERE key_length = CAST(5 AS TEXT)"), [{ n: 3 }]);
+  });
+
   await t.test("hides payloads in results and in conditions", () => {
     const sql = `SELECT count(value_utf8) AS n FROM state WHERE value_utf8 LIKE '%passed%'`;
     assert.deepEqual([run(sql), run(sql, { hidesPayloads: true })], [[{ n: 1 }], [{ n: 0 }]]);

@@ -20,7 +20,14 @@ import type { SnapshotRows } from "./snapshot-rows.ts";
 import { defineHelpers } from "./sql-functions.ts";
 import { STATEMENT_LENGTH_MAX } from "./statement.ts";
 import { defineTimeFunctions } from "./time-comparisons.ts";
-import { CALLER_COLUMN, createViews, privatePrefix, viewFunctions, type Searched } from "./view-sql.ts";
+import {
+  CALLER_COLUMN,
+  copiedColumns,
+  createViews,
+  privatePrefix,
+  viewFunctions,
+  type Searched,
+} from "./view-sql.ts";
 import { numbersBelow } from "./views/journal-views.ts";
 import { isExclusive } from "./views/lock-views.ts";
 import { addressOf, namesOf } from "./views/object-views.ts";
@@ -120,7 +127,7 @@ export class Snapshot implements SnapshotRows {
       // Derive the table from the view, so that its columns convert values in the same way in comparisons.
       database.exec(`CREATE TEMP TABLE "${table}" AS SELECT ${list.join(", ")} FROM "${view}" LIMIT 0;
         DROP VIEW temp."${view}";
-        CREATE TEMP VIEW "${view}" AS SELECT * FROM "${table}";
+        CREATE TEMP VIEW "${view}" AS SELECT ${copiedColumns(name, columns)} FROM "${table}";
         CREATE TEMP VIEW "${name}" AS SELECT * FROM "${view}"`);
       for (const column of columns.filter((each) => each === "id" || each === CALLER_COLUMN))
         database.exec(`CREATE INDEX temp."${table}_${column}" ON "${table}" (${column})`);

@@ -114,6 +114,21 @@ function selectOf(view: View, branch: Branch, hidesPayloads: boolean): string {
   return `SELECT ${columns.join(", ")} FROM ${branch.from}${branch.where === undefined ? "" : ` WHERE ${branch.where}`}`;
 }
 
+/**
+ * Returns the select list that reads a copy of a view's columns. SQLite converts a computed number when it is compared with
+ * text, but not a stored one. The unary plus makes a stored number behave like a computed one.
+ */
+export function copiedColumns(viewName: string, names: readonly string[]): string {
+  const view = views.find(({ name }) => name === viewName);
+  const list = view?.columns.flatMap(({ name, type }, index) => {
+    if (!names.includes(name)) return [];
+    const isNumber = type === "integer" || type === "unsigned" || type === "boolean";
+    const isStored = /^\w+\.\w+$/.test(view.sqlOf(index) ?? "");
+    return [`${isNumber && !isStored ? "+" : ""}"${name}" AS "${name}"`];
+  });
+  return list === undefined || list.length === 0 ? "*" : list.join(", ");
+}
+
 function informationTables(): string {
   const rows = views.map(({ name }) => `('restate', 'public', ${quoted(name)}, 'VIEW')`);
   return `SELECT column1 AS table_catalog, column2 AS table_schema, column3 AS table_name, column4 AS table_type
