@@ -75,7 +75,7 @@ async function programFile() {
   if (!existsSync(source)) return compiled;
   // Use the compiled program only for `serve`, because only a server runs long enough for its memory use to matter. `dev` is
   // excluded because it loads handlers that import the checkout's sources.
-  if (args[0] !== "serve") return source;
+  if (args[0] !== "serve" && args[0] !== "partition-process") return source;
   const { isCurrentBuild } = await import("./current-build.mjs");
   return isCurrentBuild(join(root, "dist"), root) ? compiled : source;
 }

@@ -49,6 +49,7 @@ export type {
   CallTreeNode,
   CallTreeOptions,
   ClusterInfo,
+  ClusterPartitionInfo,
   ClusterServerInfo,
   ConfigEntryInfo,
   DecisionInfo,

@@ -32,11 +32,11 @@ const [DELETED_ENTRIES_MAX, DELETED_PARTS_MAX] = [200, 2];
 
 /**
  * Connects to the database, and creates the tables if they do not exist. Rejects with the code ERR_MODULE_NOT_FOUND if the
- * driver is not installed.
+ * driver is not installed. `suffix` extends the prefix of the tables.
  */
-export async function openMysqlEntries(address: string): Promise<EntryStore> {
+export async function openMysqlEntries(address: string, suffix = ""): Promise<EntryStore> {
   const { servers, options } = readAddress(address, OPTIONS);
-  const tables = tablesOf(options.get("prefix") ?? "holdfast");
+  const tables = tablesOf((options.get("prefix") ?? "holdfast") + suffix);
   // Several hosts mean that a failover is expected.
   const replication = options.get("replication") ?? (servers.length > 1 ? "required" : "optional");
   if (replication !== "required" && replication !== "optional")

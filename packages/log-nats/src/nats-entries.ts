@@ -41,10 +41,11 @@ const PIECES = "Holdfast-Pieces";
 
 /**
  * Connects to the servers, and creates the log if it does not exist. See `readAddress` for the format of `address`. Rejects
- * with the code ERR_MODULE_NOT_FOUND if the NATS client packages are not installed.
+ * with the code ERR_MODULE_NOT_FOUND if the NATS client packages are not installed. `suffix` extends the log's name.
  */
-export async function openNatsEntries(address: string): Promise<EntryStore> {
-  const where = readAddress(address);
+export async function openNatsEntries(address: string, suffix = ""): Promise<EntryStore> {
+  const given = readAddress(address);
+  const where = { ...given, name: given.name + suffix };
   const driver = await loadDriver();
   await Connection.tryLogin(driver, where);
   const writer = await Connection.open(driver, where);

@@ -28,7 +28,7 @@ const DECISIVE = ["schema", "sslmode", "sslrootcert"];
 const SCHEMA = /^[a-z_][a-z0-9_]{0,62}$/;
 
 /** Parses an address. Errors describe the problem without revealing the password. */
-export function readAddress(text: string): DatabaseAddress {
+export function readAddress(text: string, suffix = ""): DatabaseAddress {
   const [, scheme = "", user = "", hosts = "", path = "", query = ""] = PARTS.exec(text.trim()) ?? [];
   if (scheme === "")
     throw new Error("The PostgreSQL URL must have the form postgres://user:password@host:5432/database");
@@ -44,9 +44,11 @@ export function readAddress(text: string): DatabaseAddress {
     if (meant !== undefined && meant !== name)
       throw new Error(`Unknown option "${name}" in the PostgreSQL URL. Did you mean "${meant}"?`);
   }
-  const schema = options.get("schema") ?? DEFAULT_SCHEMA;
+  const schema = (options.get("schema") ?? DEFAULT_SCHEMA) + suffix;
   if (!SCHEMA.test(schema))
-    throw new Error(`Invalid schema name "${schema}": use only lowercase letters, digits and underscores`);
+    throw new Error(
+      `Invalid schema name "${schema}": use only lowercase letters, digits and underscores, and at most 63 of them`,
+    );
   for (const ours of ["schema", "target_session_attrs"]) options.delete(ours);
   const trust = options.get("sslrootcert") === "system" ? { tls: takeSystemTls(options) } : {};
   const rest = options.size === 0 ? "" : `?${options}`;

@@ -33,10 +33,10 @@ const READ_MS = 15_000;
 
 /**
  * Connects to the database, and creates the tables if they do not exist. See `readAddress` for the format of `address`.
- * Rejects with the code ERR_MODULE_NOT_FOUND if the driver is not installed.
+ * Rejects with the code ERR_MODULE_NOT_FOUND if the driver is not installed. `suffix` extends the schema's name.
  */
-export async function openPostgresEntries(address: string): Promise<EntryStore> {
-  const where = readAddress(address);
+export async function openPostgresEntries(address: string, suffix = ""): Promise<EntryStore> {
+  const where = readAddress(address, suffix);
   const driver = await loadDriver();
   const [writer, reader] = [new Connection(driver, where), new Connection(driver, where)];
   try {

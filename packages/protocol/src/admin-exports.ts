@@ -58,6 +58,7 @@ export type { Page } from "./admin/page.ts";
 export type { QueryRequest, QueryResponse, QueryValue } from "./admin/query.ts";
 export type {
   ClusterInfo,
+  ClusterPartitionInfo,
   ClusterServerInfo,
   ConfigEntryInfo,
   HealthInfo,

@@ -9,7 +9,7 @@ export {
   partitionFileName,
   unpackBackup,
 } from "./backup/archive.ts";
-export { DirectoryMovedError, forgetMoved, hasMoved, noteMoved } from "./moved-directory.ts";
+export { DirectoryMovedError, forgetMoved, hasMoved, noteMoved, requireNotMoved } from "./moved-directory.ts";
 export {
   beginLog,
   DirectoryNotEmptyError,

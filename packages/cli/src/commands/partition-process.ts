@@ -1,3 +1,5 @@
+import { flushCompileCache } from "node:module";
+
 import { runPartitionProcess } from "@holdfast/server";
 
 import { defineCommand, type Command } from "../command.ts";
@@ -10,6 +12,7 @@ export const partitionProcess: Command = defineCommand({
   options: {},
   examples: [],
   run() {
+    flushCompileCache(); // Flush now, so that a replacement starts quickly after this process is killed.
     tuneGarbageCollector();
     runPartitionProcess((error, data) => failureOf(startFailure(error, data)));
     return new Promise<never>(() => undefined);

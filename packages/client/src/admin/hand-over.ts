@@ -16,8 +16,10 @@ const FOLLOW_MS_MAX = 5_000;
 
 export async function handOver(transport: Transport): Promise<ClusterInfo> {
   const before = await transport.exchange<ClusterInfo>("POST", ["cluster", "hand-over"], {});
-  const { epoch } = await lookFor(transport, LEAD_MS_MAX, (now) => now.epoch > before.epoch);
-  if (epoch > before.epoch) {
+  const own = before.partitions?.filter(({ servers }) => servers[0]?.name === before.servers[0]?.name) ?? [];
+  const hasMoved = (now: ClusterInfo): boolean =>
+    now.epoch > before.epoch && own.every(({ id, epoch = 0 }) => (now.partitions?.[id]?.epoch ?? 0) > epoch);
+  if (hasMoved(await lookFor(transport, LEAD_MS_MAX, hasMoved))) {
     const isWhole = (now: ClusterInfo): boolean => now.servers.length >= before.servers.length;
     return lookFor(transport, FOLLOW_MS_MAX, isWhole);
   }

@@ -91,6 +91,18 @@ export type ClusterInfo = {
   readonly checkpointPosition: number;
   /** The leader comes first. */
   readonly servers: readonly ClusterServerInfo[];
+  /** Present if there are several partitions. The other fields then describe partition 0. */
+  readonly partitions?: readonly ClusterPartitionInfo[];
+};
+
+/** The log of one partition. If its leader did not respond, `servers` is empty and the numbers are absent. */
+export type ClusterPartitionInfo = {
+  readonly id: number;
+  readonly epoch?: number;
+  readonly position?: number;
+  readonly checkpointPosition?: number;
+  /** The leader comes first. */
+  readonly servers: readonly ClusterServerInfo[];
 };
 
 export type ClusterServerInfo = {

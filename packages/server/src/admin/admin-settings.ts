@@ -2,6 +2,7 @@ import type { DocumentChange } from "@holdfast/engine";
 import type {
   CheckReport,
   ClusterInfo,
+  ClusterPartitionInfo,
   ConfigEntryInfo,
   HealthInfo,
   AcknowledgeRequest,
@@ -29,6 +30,8 @@ import type { Problem } from "./problems.ts";
 /** Operator access to a cluster of servers that share a log. */
 export interface ClusterAccess {
   info(): ClusterInfo;
+  /** Set if there are several partitions. */
+  readonly partition?: { partitions(): Promise<readonly ClusterPartitionInfo[]> } | undefined;
   /** Hands leadership over to another server. */
   handOver(): void;
   problems(): readonly Problem[];

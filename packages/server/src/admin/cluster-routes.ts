@@ -1,15 +1,22 @@
 /** The routes `/cluster` and `/cluster/hand-over`, for servers that share a log. */
 
-import { HoldfastError, type ClusterServerInfo } from "@holdfast/protocol";
+import { HoldfastError, type ClusterInfo, type ClusterServerInfo } from "@holdfast/protocol";
 
 import { auditDocument } from "../engine/audit-entry.ts";
 import type { ClusterAccess } from "./admin-settings.ts";
 import { readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
 import { changeAction } from "./operator-actions.ts";
 
-export function getCluster(exchange: AdminExchange): AdminAnswer {
+export async function getCluster(exchange: AdminExchange): Promise<AdminAnswer> {
   readQuery(exchange);
-  return { body: clusterOf(exchange).info() };
+  return { body: await infoOf(clusterOf(exchange)) };
+}
+
+async function infoOf(cluster: ClusterAccess): Promise<ClusterInfo> {
+  const info = cluster.info();
+  return cluster.partition === undefined
+    ? info
+    : { ...info, partitions: await cluster.partition.partitions() };
 }
 
 /** Responds before handing over leadership, because the response could not be sent afterwards. */
@@ -17,9 +24,10 @@ export async function handOver(exchange: AdminExchange): Promise<AdminAnswer> {
   readQuery(exchange);
   const { engine, audit, operator, settings } = exchange;
   const cluster = clusterOf(exchange);
-  const info = cluster.info();
-  requireSuccessor(info.servers.slice(1));
+  const info = await infoOf(cluster);
   const target = info.servers[0]?.name ?? "";
+  for (const { servers } of [info, ...(info.partitions ?? [])])
+    if (servers[0]?.name === target) requireSuccessor(servers.slice(1));
   const entry = audit.entryOf(operator, { action: "hand over", target });
   await engine.propose({ kind: "keep-documents" }, [auditDocument(entry)]);
   settings.onAction?.(changeAction(entry));

@@ -135,3 +135,28 @@ it("an unfit leader steps down once a minute if no server takes over, and immedi
   const [first, second, third] = gaveWayAt;
   assert.ok(second - first >= 60_000 && third - second < 30_000, gaveWayAt.join());
 });
+
+it("a follower gives the chosen successor a head start, and takes over if that server does not", async () => {
+  const waitedMs = async (successor: string): Promise<number> => {
+    const memory = new EntryMemory();
+    const leader = memberOn(memory, { node: { name: "two", host: "10.0.0.2", port: 1 } });
+    await leader.start();
+    while (leader.state.role !== "leading") await new Promise(setImmediate);
+    leader.retire();
+    leader.handOver(successor);
+    while (leader.state.role === "leading") await new Promise(setImmediate);
+    await leader.close();
+    const clock = hurriedClock();
+    const { promise: leading, resolve } = Promise.withResolvers<number>();
+    const member = memberOn(memory, {
+      clock,
+      onRole: ({ role }) => role === "leading" && resolve(clock.elapsed()),
+    });
+    await member.start();
+    const ms = await leading;
+    await member.close();
+    return ms;
+  };
+  assert.ok((await waitedMs("one")) < 1_500);
+  assert.ok((await waitedMs("three")) >= 1_500);
+});

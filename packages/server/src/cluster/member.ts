@@ -16,6 +16,10 @@ const POLL_MS = 100;
 const BEAT_MS = 500;
 /** After a handover, a server does not try to lead for this long, in ms. */
 const REST_MS = 3_000;
+/** The head start of a server that the previous leader has chosen, in ms. */
+const SUCCESSOR_MS = 1_500;
+/** An `end` entry whose writer starts with this text names the chosen successor. */
+const SUCCESSOR = "successor: ";
 /** The head start that an unfit server gives the others, in ms. */
 const UNFIT_MS = 1_500;
 /**
@@ -92,6 +96,8 @@ export class Member {
   #told = "";
   readonly #ready = Promise.withResolvers<void>();
   #hasStarted = false;
+  #isFollowing = false;
+  #successor: string | undefined;
 
   constructor(options: MemberOptions) {
     this.#options = options;
@@ -100,6 +106,11 @@ export class Member {
   /** The log that this server follows or writes. Undefined until it has been opened. */
   get log(): SharedLog | undefined {
     return this.#log;
+  }
+
+  /** True if this server has loaded its data, is applying new entries, and may become the leader. */
+  get isStandingBy(): boolean {
+    return this.#isFollowing && this.#options.clock.elapsed() >= this.#restUntil;
   }
 
   get state(): MemberState {
@@ -124,9 +135,11 @@ export class Member {
     return this.#ready.promise;
   }
 
-  /** Hands leadership over to another server. Does nothing if this server is not the leader. */
-  handOver(): void {
-    if (this.#role === "leading") this.#stop.resolve("hand over");
+  /** Hands leadership over to another server, preferably to `successor`. Does nothing if this server is not the leader. */
+  handOver(successor?: string): void {
+    if (this.#role !== "leading") return;
+    this.#successor = successor;
+    this.#stop.resolve("hand over");
   }
 
   /**
@@ -173,10 +186,13 @@ export class Member {
     this.#log = log;
     const standby = await this.#options.openStandby(log);
     this.#become("following");
+    this.#isFollowing = true;
     const last = await this.#follow(log, standby).catch(async (error: unknown) => {
+      this.#isFollowing = false;
       await standby.abandon();
       throw error;
     });
+    this.#isFollowing = false;
     if (last === undefined) {
       await standby.abandon();
       return;
@@ -217,7 +233,8 @@ export class Member {
         // If this server wrote the last entry, it was the leader and stopped without resigning. That earlier process cannot
         // still be running, because only one process can use the data directory.
         const isFree = end.kind === "end" || nodeOf(end.writer)?.name === node.name;
-        const overdueMs = clock.elapsed() - seenAt - (isFree ? 0 : takeOverMs);
+        const isForOther = end.writer.startsWith(SUCCESSOR) && end.writer !== SUCCESSOR + node.name;
+        const overdueMs = clock.elapsed() - seenAt - (isForOther ? SUCCESSOR_MS : isFree ? 0 : takeOverMs);
         const isDue = overdueMs >= UNFIT_MS || (overdueMs >= 0 && whyUnfit() === undefined);
         if (isDue && clock.elapsed() >= this.#restUntil && (await log.lead())) return end;
       } catch (error) {
@@ -238,6 +255,7 @@ export class Member {
 
   async #lead(log: SharedLog, standby: Standby, hasCrashed: boolean): Promise<void> {
     this.#stop = Promise.withResolvers();
+    this.#successor = undefined;
     if (this.#isClosing) this.#stop.resolve("close");
     let stopBeating = (): void => {};
     const beat = (): void => {
@@ -271,7 +289,7 @@ export class Member {
       this.#restUntil = Math.max(this.#restUntil, this.#options.clock.elapsed() + REST_MS);
       await standby.close();
       // Do not wait for an unreachable log. The other servers will notice the missing heartbeats.
-      const resigning = log.resign().catch(() => undefined);
+      const resigning = log.resign(this.#successor && SUCCESSOR + this.#successor).catch(() => undefined);
       await Promise.race([resigning, this.#pause(RESIGN_MS)]);
       void log.close();
     } catch (error) {

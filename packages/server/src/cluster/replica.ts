@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { HoldfastError } from "@holdfast/protocol";
 import { type CheckpointStore, StoreCorruptError } from "@holdfast/storage";
 import { BackupDamagedError, removeStore, replaceStore } from "@holdfast/storage/backup";
+import { readLayout } from "@holdfast/storage/data-directory";
 import { SqliteStore } from "@holdfast/storage/internals";
 import type { SharedFiles, SharedLog } from "@holdfast/storage/shared";
 
@@ -32,12 +33,16 @@ export type ReplicaOptions<Store extends CheckpointStore> = {
   readonly onNotice: (message: string) => void;
 };
 
+export function requireNoOwnLog(directory: string): void {
+  if (existsSync(join(directory, "log")) || readLayout(directory) !== undefined) throw hasOwnLog(directory);
+}
+
 /** Returns the replica location in `directory`. Throws if the directory belongs to a standalone server. */
 export function replicaDirectory(
   directory: string,
   onNotice: (message: string) => void,
 ): ReplicaPlace<SqliteStore> {
-  if (existsSync(join(directory, "log"))) throw hasOwnLog(directory);
+  requireNoOwnLog(directory);
   return {
     name: directory,
     // Skip the integrity check, because the other servers are waiting. Every row is verified when it is read, and the shared

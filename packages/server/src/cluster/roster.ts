@@ -1,5 +1,7 @@
 /** The leader's view of its followers. Every second, each follower reports how far it has read the log. */
 
+import type { IncomingHttpHeaders } from "node:http";
+
 import { formatDuration, shownBytes } from "@holdfast/protocol";
 
 import type { Problem } from "../admin/problems.ts";
@@ -26,7 +28,9 @@ const CLOCKS_DIFFER_MS = 5_000;
  * would have to wait after a handover.
  */
 const BEHIND_MAX = 10_000;
-const REPORT_HEADER = "x-holdfast-report";
+/** A planned move requires a report that is at most this old, in ms, and a lag of at most this many entries. */
+const [CANDIDATE_MS, CANDIDATE_BEHIND_MAX] = [1_800, 1_000];
+export const REPORT_HEADER = "x-holdfast-report";
 
 export type Report = {
   readonly name: string;
@@ -43,16 +47,19 @@ export type Report = {
   readonly unfit?: string;
   /** The free space on the server's disk. Present only if the disk is nearly full. */
   readonly lastFreeBytes?: number;
+  /** With several partitions, true if the server accepts this partition in a planned move. */
+  readonly isCandidate?: boolean;
 };
 
 /** `behind` is the number of entries that the follower had not read when it reported. */
-type Follower = Omit<Report, "now" | "lastFreeBytes"> & { readonly behind: number };
+type Follower = Omit<Report, "now" | "lastFreeBytes" | "isCandidate"> & { readonly behind: number };
 /** `at` is the time at which the report arrived. `clockAheadMs` is how far the follower's clock is ahead of this server's. */
 type Received = {
   readonly follower: Follower;
   readonly at: number;
   readonly clockAheadMs: number;
   readonly lastFreeBytes: number | undefined;
+  readonly isCandidate: boolean;
 };
 
 export class Roster {
@@ -70,10 +77,16 @@ export class Roster {
   take(headers: Readonly<Record<string, unknown>>): boolean {
     const text = headers[REPORT_HEADER];
     if (typeof text !== "string") return false;
-    const { now, lastFreeBytes, ...report } = JSON.parse(text) as Report;
+    const { now, lastFreeBytes, isCandidate = false, ...report } = JSON.parse(text) as Report;
     const follower = { ...report, behind: Math.max(0, this.#end() - report.position) };
     const clockAheadMs = now === undefined ? 0 : now - this.#clock.now();
-    this.#reports.set(report.name, { follower, clockAheadMs, lastFreeBytes, at: this.#clock.elapsed() });
+    this.#reports.set(report.name, {
+      follower,
+      clockAheadMs,
+      lastFreeBytes,
+      isCandidate,
+      at: this.#clock.elapsed(),
+    });
     return true;
   }
 
@@ -85,6 +98,14 @@ export class Roster {
   /** True if some follower is fit to lead and has caught up. */
   get hasSuccessor(): boolean {
     return this.present.some(({ unfit, behind }) => unfit === undefined && behind <= BEHIND_MAX);
+  }
+
+  /** The names of the followers that could take over in a planned move without a delay. */
+  get candidates(): readonly string[] {
+    const since = this.#clock.elapsed() - CANDIDATE_MS;
+    return this.#fresh().flatMap(({ follower: { name, unfit, behind }, isCandidate, at }) =>
+      isCandidate && at >= since && unfit === undefined && behind <= CANDIDATE_BEHIND_MAX ? [name] : [],
+    );
   }
 
   /** Returns the followers' clock and fitness problems. `own` is the name of this server. */
@@ -146,6 +167,12 @@ export function keepReporting(options: {
   readonly own: () => Omit<Report, "name" | "address" | "version"> | undefined;
   /** Called with the leader when it has not responded for several seconds, and with undefined when it responds again. */
   readonly onSilent: (leader: Node | undefined) => void;
+  /** Called after `watch` has been interrupted. */
+  readonly onInterrupted?: () => void;
+  /** Adds headers to each report, and reads those of the response. */
+  readonly news?:
+    | { headers(): Record<string, string>; learn(headers: IncomingHttpHeaders): void }
+    | undefined;
 }): () => void {
   const { node, version, watch, client, onSilent } = options;
   const address = writerOf(node).slice(node.name.length + 1);
@@ -157,16 +184,20 @@ export function keepReporting(options: {
     if (lead !== undefined && own !== undefined) {
       const value = JSON.stringify({ name: node.name, address, version, ...own } satisfies Report);
       // A reason can contain characters that are not allowed in a header.
-      const headers = { [REPORT_HEADER]: value.replaceAll(/[^ -~]/g, "?") };
+      const headers = { ...options.news?.headers(), [REPORT_HEADER]: value.replaceAll(/[^ -~]/g, "?") };
       const sent = client.request(lead.node, { headers, signal: AbortSignal.timeout(REPORT_MS) });
       sent.on("error", () => {
         lost += 1;
-        if (lost % LOST_MAX === 0) watch.interrupt();
+        if (lost % LOST_MAX === 0) {
+          watch.interrupt();
+          options.onInterrupted?.();
+        }
         if (lost === SILENT_COUNT) onSilent(lead.node);
       });
       sent.on("response", (answer) => {
         if (lost >= SILENT_COUNT) onSilent(undefined);
         lost = 0;
+        options.news?.learn(answer.headers);
         answer.resume();
       });
       sent.end();

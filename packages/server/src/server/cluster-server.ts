@@ -3,9 +3,6 @@
  * forwards requests to the leader.
  */
 
-import { hash, randomBytes } from "node:crypto";
-import { readFileSync, writeFileSync } from "node:fs";
-
 import { HoldfastError, type ClusterInfo } from "@holdfast/protocol";
 import { type EntryStore, SharedLog, type SharedFiles } from "@holdfast/storage/shared";
 
@@ -15,6 +12,7 @@ import { asksForConsole, sendConsole } from "../admin/console-page.ts";
 import { innerFetch } from "../admin/inner-fetch.ts";
 import { sendMetrics } from "../admin/metrics-route.ts";
 import { identifier, readAdminTokens } from "../admin/operators.ts";
+import { SAMPLES } from "../admin/partitions/server-status.ts";
 import type { Problem } from "../admin/problems.ts";
 import { backupFiles } from "../backup/backup-place.ts";
 import { backUp } from "../backup/engine-backup.ts";
@@ -28,7 +26,8 @@ import { LeaderWatch } from "../cluster/leader-watch.ts";
 import { receiveCalls } from "../cluster/linked-calls.ts";
 import { Member, type MemberState, type Standby } from "../cluster/member.ts";
 import { outOfReach, writerOf, type Node } from "../cluster/node.ts";
-import { PeerClient, PeerServer } from "../cluster/peer-link.ts";
+import type { PartitionPeers } from "../cluster/partition-peers.ts";
+import { PeerClient, PeerServer, type PeerHandler } from "../cluster/peer-link.ts";
 import { openReplica, replicaDirectory } from "../cluster/replica.ts";
 import { keepReporting, receiveReports, Roster, unfitProblem, type Report } from "../cluster/roster.ts";
 import { SharedCheckpoints } from "../cluster/shared-checkpoints.ts";
@@ -37,16 +36,15 @@ import { Engine } from "../engine/engine.ts";
 import { checkAccess } from "../http/access.ts";
 import type { HttpHandler, HttpRequest, HttpResponse } from "../http/exchange.ts";
 import { sendError } from "../http/response.ts";
-import { identityKey, identityKeyPath } from "../invoker/identity-key.ts";
-import type { ServerLog } from "../logging/server-log.ts";
 import { ProcessMeter } from "../metrics/process-meter.ts";
 import { sample, type Sample } from "../metrics/sample.ts";
 import { Completions } from "../partition/completions.ts";
+import { ClusterPartition } from "./cluster-partition.ts";
 import { isNearlyFull } from "./disk-watch.ts";
 import { endFailed, engineOptions } from "./engine-options.ts";
 import { Listeners } from "./listeners.ts";
 import { logStarted, roleLines } from "./log-events.ts";
-import { openOwnDirectory, type OwnDirectory, requireCopyOf } from "./own-directory.ts";
+import { openOwnDirectory, type OwnDirectory } from "./own-directory.ts";
 import {
   closeServer,
   type ClusterPart,
@@ -55,7 +53,8 @@ import {
   type ServerOptions,
 } from "./running-server.ts";
 import { accessRules, adminHosts, serveEngine, type Handlers } from "./served-engine.ts";
-import { LogUnreachableError, openEntries, reached } from "./shared-log-system.ts";
+import { agreeOnSecret, joinUnpartitioned, openPatiently } from "./shared-partitions.ts";
+import { samplesOfServer, serveSamples } from "./sibling-samples.ts";
 import { openTls, type ListenerTls } from "./tls-settings.ts";
 import { spanExporterOf } from "./tracing-settings.ts";
 
@@ -64,10 +63,6 @@ import { spanExporterOf } from "./tracing-settings.ts";
  * from the same records.
  */
 export const EDITION = 4;
-const FILE_MODE = 0o600;
-/** How long startup waits for the shared log's backend, and the retry interval. */
-const PATIENCE_MS = 10_000;
-const RETRY_MS = 500;
 /** How often a server records how far it has read the log. */
 const NOTE_MS = 1_000;
 /** How long a starting server waits to learn who the leader is. */
@@ -80,15 +75,22 @@ export async function startInCluster(options: ServerOptions, given: Prepared): P
   await using opened = new AsyncDisposableStack();
   opened.defer(() => log.close());
   const tls = await openTls(values, opened);
-  const directory = await openOwnDirectory(given.config);
+  const { partition } = options;
+  const directory = await openOwnDirectory(given.config, partition?.shared?.name);
   opened.defer(() => directory.lock.release());
   // Put the directory that was actually opened into the configuration, where components such as the disk watcher read it. It
   // differs from the configured directory if that one was already in use.
   const prepared = { ...given, config: { ...given.config, values: { ...values, data: directory.path } } };
-  const entries = await openLog(values["log.url"], directory.path, log);
+  const address = { url: values["log.url"], partition: partition?.peers.placement.partition, log };
+  // The supervisor of a partition has already checked the layout and agreed on the keys.
+  const [entries] = await openPatiently(
+    address,
+    async (store) => partition ?? joinUnpartitioned(store, directory.path),
+  );
   opened.defer(() => entries.close());
-  const listeners = await openListeners(prepared, tls);
+  const listeners = await openListeners(prepared, tls, partition?.peers);
   opened.defer(() => listeners.close(0));
+  partition?.onListening(listeners);
   const server = await ClusterServer.open({ options, prepared, tls, directory, entries, listeners }, opened);
   // Close the listeners before this server gives up leadership, so that in-flight requests get a response.
   opened.defer(() => listeners.close());
@@ -111,46 +113,19 @@ export async function startInCluster(options: ServerOptions, given: Prepared): P
 }
 
 /**
- * Opens the shared log, retrying briefly if its backend is unreachable. The backend may still be starting, or several
- * servers may be creating the log concurrently.
- */
-async function openLog(url: string, directory: string, log: ServerLog): Promise<EntryStore> {
-  const until = performance.now() + PATIENCE_MS;
-  for (let isTold = false; ;) {
-    let entries: EntryStore | undefined;
-    try {
-      entries = await openEntries(url);
-      await agreeOnIdentity(entries, directory);
-      return entries;
-    } catch (error) {
-      await entries?.close();
-      if (!(error instanceof LogUnreachableError) || performance.now() > until) throw error;
-      if (!isTold) log.warn(`${error.message}. Retrying for up to ${PATIENCE_MS / 1_000} seconds`);
-      isTold = true;
-      await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
-    }
-  }
-}
-
-/** Ensures that all servers sign their requests to handlers with the same key. */
-async function agreeOnIdentity(entries: EntryStore, directory: string): Promise<void> {
-  const path = identityKeyPath(directory);
-  identityKey(path); // Creates the key if it is missing.
-  const own = readFileSync(path);
-  const agreed = await reached(entries.agree("identity.pem", own));
-  if (!own.equals(agreed)) writeFileSync(path, agreed, { mode: FILE_MODE });
-}
-
-/**
  * Opens the listeners. If a default port is in use, for example by another server on this machine, a free port is used
  * instead.
  */
-async function openListeners({ config, log }: Prepared, tls: ListenerTls): Promise<Listeners> {
+async function openListeners(
+  { config, log }: Prepared,
+  tls: ListenerTls,
+  peers: PartitionPeers | undefined,
+): Promise<Listeners> {
   const { sources } = config;
   let { values } = config;
   for (;;) {
     try {
-      return await Listeners.open(values, tls, log.defect);
+      return await Listeners.open(values, tls, log.defect, undefined, peers);
     } catch (error) {
       const { code, port } = error as NodeJS.ErrnoException & { readonly port?: number };
       const taken = (["ingress.port", "admin.port"] as const).find(
@@ -185,6 +160,8 @@ class ClusterServer implements ClusterAccess {
   readonly #spans: ReturnType<typeof spanExporterOf>;
   readonly #member: Member;
   readonly #fitness: Fitness;
+  /** Set if this server is one partition of several. */
+  readonly partition: ClusterPartition | undefined;
   /** The HTTP handlers that are used while this server is the leader. */
   #serving: Handlers | undefined;
   #forwarding: Handlers | undefined;
@@ -200,31 +177,30 @@ class ClusterServer implements ClusterAccess {
   static async open(parts: Parts, opened: AsyncDisposableStack): Promise<ClusterServer> {
     const { prepared, entries, directory } = parts;
     const { values } = prepared.config;
-    const secret = await reached(entries.agree("secret of the servers", randomBytes(32)));
-    const logId = hash("sha256", secret).slice(0, 16);
-    requireCopyOf(logId, directory.path);
+    const { secret, logId } = await agreeOnSecret(entries, directory.path);
+    const { peers, shared } = parts.options.partition ?? {};
+    const number = peers?.placement.partition;
     const host = values["cluster.host"] || entries.localAddress;
     /** Set once the server's address is known. */
     const holder: { server?: ClusterServer } = {};
     const onDefect = prepared.log.defect;
-    const forwarded = receiveForwarded((source) => holder.server?.handlerFor(source), onDefect);
-    const peers = await PeerServer.listen(
-      { host, port: values["cluster.port"], secret },
-      (req, res) => {
-        if (holder.server === undefined) res.destroy();
-        else receiveReports(holder.server.roster, forwarded)(req, res);
-      },
-      receiveCalls(() => holder.server?.handlerFor("ingress"), onDefect),
+    const forwarded = receiveForwarded((source) => holder.server?.handlerFor(source), onDefect, number);
+    const calls = receiveCalls(() => holder.server?.handlerFor("ingress"), onDefect, number);
+    const listener = await PeerServer.listen(
+      { host, port: values["cluster.port"], secret: peers?.secret ?? secret },
+      (req, res) =>
+        holder.server === undefined ? res.destroy() : holder.server.#requests(forwarded)(req, res),
+      peers?.upgrades(calls) ?? calls,
     );
-    opened.defer(() => peers.close());
-    const client = new PeerClient(secret);
-    opened.defer(() => client.close());
-    const node = { name: directory.name, host, port: peers.port };
+    opened.defer(() => listener.close());
+    const client = opened.adopt(new PeerClient(peers?.secret ?? secret), (part) => part.close());
+    const node = { name: directory.name, host, port: listener.port };
     const made = new ClusterServer({ ...parts, logId }, node);
     holder.server = made;
     opened.defer(() => made.#spans?.close());
     opened.defer(() => made.#processMeter.close());
     opened.defer(() => made.#fitness.close());
+    opened.use(made.partition);
     made.#forward(client);
     opened.defer(() => made.#member.close());
     opened.defer(() => made.#closing.abort());
@@ -234,6 +210,8 @@ class ClusterServer implements ClusterAccess {
       watch: made.#watch,
       client,
       own: () => made.#report(),
+      news: made.partition,
+      onInterrupted: () => shared?.tell({ kind: "silent" }),
       onSilent: (leader) => {
         made.#silent = leader;
         if (leader === undefined) return;
@@ -303,11 +281,15 @@ class ClusterServer implements ClusterAccess {
       hasSuccessor: () => this.roster.hasSuccessor,
       onRole: (state) => {
         this.#watch.update(state);
+        options.partition?.onLeader({ leader: state.leader, epoch: state.epoch });
         writeRole(state);
       },
       onWarning: log.warn,
       onFailed: (reason) => endFailed(options, log, reason),
     });
+    const isFit = (): boolean => this.#fitness.whyUnfit() === undefined;
+    const own = { node, member: this.#member, roster: this.roster, isFit, takeOverMs, log };
+    this.partition = ClusterPartition.of(options.partition, own);
     parts.listeners.engine = { health: () => healthOf(this.#member.state, this.#engine, this.#silent) };
   }
 
@@ -321,6 +303,16 @@ class ClusterServer implements ClusterAccess {
     return this.#engine;
   }
 
+  #requests(forwarded: PeerHandler): PeerHandler {
+    const others = receiveReports(this.roster, forwarded);
+    const { partition } = this;
+    if (partition === undefined) return others;
+    const measure = async (): Promise<readonly Sample[]> =>
+      (this.#serving && (await this.#engine?.partitions?.call(partition.number, SAMPLES, undefined))) ??
+      this.#followerSamples();
+    return serveSamples(partition.number, measure, partition.requests(others));
+  }
+
   /** Returns the status that this follower reports to the leader. Returns undefined while this server is the leader. */
   #report(): Omit<Report, "name" | "address" | "version"> | undefined {
     const { role, since, position, trouble } = this.#member.state;
@@ -331,6 +323,7 @@ class ClusterServer implements ClusterAccess {
       since,
       position,
       now: systemClock.now(),
+      ...(this.partition?.isCandidate === true ? { isCandidate: true } : {}),
       ...(unfit === undefined ? {} : { unfit }),
       ...(disk !== undefined && isNearlyFull(disk) ? { lastFreeBytes: disk.freeBytes } : {}),
     };
@@ -371,6 +364,7 @@ class ClusterServer implements ClusterAccess {
         source,
         clock: systemClock,
         watch: this.#watch,
+        partition: this.#parts.options.partition?.peers.placement.partition,
         client,
         rules: rules[source],
         closing: this.#parts.listeners.closing,
@@ -385,7 +379,7 @@ class ClusterServer implements ClusterAccess {
     this.#forwarding = {
       ingress: handlerFor("ingress"),
       admin: (req, res) => {
-        if (asksForMetrics(req)) this.#sendMetrics(req, res);
+        if (asksForMetrics(req)) void this.#sendMetrics(req, res);
         else if (asksForConsole(req))
           sendConsole(rules.admin, req, res).catch((error: unknown) =>
             sendError(res, error, "admin", onDefect),
@@ -397,7 +391,7 @@ class ClusterServer implements ClusterAccess {
   }
 
   /** Sends only this server's metrics. The collector scrapes each server separately. */
-  #sendMetrics(req: HttpRequest, res: HttpResponse): void {
+  async #sendMetrics(req: HttpRequest, res: HttpResponse): Promise<void> {
     const { config, log } = this.#parts.prepared;
     const { values } = config;
     try {
@@ -407,15 +401,19 @@ class ClusterServer implements ClusterAccess {
         readAdminTokens(values["admin.tokens"]),
       );
       if (identify(req.headers.authorization) === undefined) throw new HoldfastError("unauthorized");
-      const meters = [this, this.#parts.listeners, this.#processMeter];
+      const { partition } = this.#parts.options;
       sendMetrics(
         req,
         res,
-        meters.flatMap((meter) => meter.measure()),
+        partition === undefined ? this.#followerSamples() : await samplesOfServer(partition),
       );
     } catch (error) {
       sendError(res, error, "admin", log.defect);
     }
+  }
+
+  #followerSamples(): readonly Sample[] {
+    return [this, this.#parts.listeners, this.#processMeter].flatMap((meter) => meter.measure());
   }
 
   #receive(handlers: Handlers | undefined): void {
@@ -424,7 +422,10 @@ class ClusterServer implements ClusterAccess {
     if (handlers === undefined || listeners.closing.aborted) return;
     const { ingress, admin } = listeners;
     ingress.reception.open(handlers.ingress);
-    admin.reception.open(handlers.admin);
+    // The leader's own route would report the leaders of all partitions, wherever they run.
+    const withOwnMetrics: HttpHandler = (req, res) =>
+      asksForMetrics(req) ? void this.#sendMetrics(req, res) : handlers.admin(req, res);
+    admin.reception.open(this.partition === undefined ? handlers.admin : withOwnMetrics);
   }
 
   async #openStandby(log: SharedLog): Promise<Standby> {
@@ -458,6 +459,7 @@ class ClusterServer implements ClusterAccess {
       serve: async () => {
         const handlers = await this.#serve(engine, store, end);
         end.defer(this.#keepCheckpoints(engine));
+        this.partition?.serve(engine.partitions, () => this.info());
         this.#serving = handlers;
         this.#receive(handlers);
       },
@@ -470,9 +472,9 @@ class ClusterServer implements ClusterAccess {
   }
 
   #serve(engine: Engine, store: Engine["store"], opened: AsyncDisposableStack): Promise<Handlers> {
-    const { prepared, listeners, tls } = this.#parts;
+    const { prepared, listeners, tls, options } = this.#parts;
     const parts = { ...prepared, store, listeners, tls, processMeter: this.#processMeter, cluster: this };
-    return serveEngine(engine, parts, opened);
+    return serveEngine(engine, { ...parts, peers: options.partition?.peers }, opened);
   }
 
   #keepCheckpoints(engine: Engine): () => void {
@@ -505,7 +507,8 @@ class ClusterServer implements ClusterAccess {
   }
 
   handOver(): void {
-    this.#member.handOver();
+    if (this.partition === undefined) this.#member.handOver();
+    else this.partition.handOverAll();
   }
 
   retire(): void {

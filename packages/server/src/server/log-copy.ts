@@ -10,6 +10,7 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
+import type { Placement } from "@holdfast/engine";
 import { HoldfastError, shownAddress } from "@holdfast/protocol";
 import type { CheckpointStore, PartitionLog } from "@holdfast/storage";
 import { beginLog, forgetMoved, hasMoved as isMarkedMoved, noteMoved } from "@holdfast/storage/backup";
@@ -35,7 +36,8 @@ const RATE_MAX = 1024 ** 4;
 /** The maximum number of attempts to take over the log. An attempt fails if the leader has just written to it. */
 const TRIES = 100;
 
-export type Copied = { readonly position: number; readonly bytes: number };
+/** With several partitions, `position` and `bytes` are sums. */
+export type Copied = { readonly position: number; readonly bytes: number; readonly partitions?: number };
 
 export type CopyOptions = {
   readonly directory: string;
@@ -46,19 +48,24 @@ export type CopyOptions = {
   readonly force?: boolean;
 };
 
-/**
- * Moves the data in a directory into a new shared log. Fails with `DirectoryLockedError` if a server is using the directory,
- * and with `config-invalid` if a log already exists at the address.
- */
-export async function copyToShared({ directory, url, onNotice }: CopyOptions): Promise<Copied> {
+/** `placement` is set if the log is one partition of several. */
+type LogCopyOptions = CopyOptions & { readonly placement?: Placement };
+
+/** Moves one log. The caller marks the directory of a partition as moved, once all partitions have arrived. */
+export async function copyLogToShared({
+  directory,
+  url,
+  onNotice,
+  placement,
+}: LogCopyOptions): Promise<Copied> {
   if (!existsSync(join(directory, "log"))) throw invalid(`There is no data in ${directory}`);
   await using opened = new AsyncDisposableStack();
   const data = await openDataDirectory(directory, { onWarning: onNotice });
   opened.defer(() => data.close());
-  const entries = reporting(await openEntries(url));
+  const entries = reporting(await openEntries(url, placement?.partition));
   opened.defer(() => entries.close());
   await requireEmpty(entries);
-  const engine = await recover(data.log, data.store, opened);
+  const engine = await recover(data.log, data.store, placement, opened);
   await engine.checkpoint();
   const position = data.store.appliedPosition();
   await data.store.commit([{ table: "meta", key: LOG_MARK_KEY, value: NO_MARK_BYTES }], position);
@@ -71,7 +78,7 @@ export async function copyToShared({ directory, url, onNotice }: CopyOptions): P
     let remaining = backup.bytes;
     for await (const piece of backup.contents) {
       remaining -= piece.length;
-      if (remaining <= 0) noteMoved(directory, shownAddress(url));
+      if (remaining <= 0 && placement === undefined) noteMoved(directory, shownAddress(url));
       yield piece;
     }
   };
@@ -81,25 +88,26 @@ export async function copyToShared({ directory, url, onNotice }: CopyOptions): P
 
 async function requireEmpty(entries: EntryStore): Promise<void> {
   const { first, last } = await entries.range();
-  if (last >= first || (await entries.files.list()).length > 0)
-    throw invalid(
-      "A log already exists at this address",
-      "Use a different schema, prefix or name in the address.",
-    );
+  if (last >= first || (await entries.files.list()).length > 0) throw logExists();
 }
 
-/**
- * Copies a shared log into a directory while its servers keep running, and then marks the log as moved. The servers then
- * stop, and a server can be started on the directory.
- */
-export async function copyToDirectory({
+export function logExists(): HoldfastError {
+  return invalid(
+    "A log already exists at this address",
+    "Use a different schema, prefix or name in the address.",
+  );
+}
+
+/** Copies one log while its servers keep running, and then marks it as moved. */
+export async function copyLogToDirectory({
   directory,
   url,
   onNotice,
+  placement,
   force = false,
-}: CopyOptions): Promise<Copied> {
+}: LogCopyOptions): Promise<Copied> {
   await using opened = new AsyncDisposableStack();
-  const entries = reporting(await openEntries(url));
+  const entries = reporting(await openEntries(url, placement?.partition));
   opened.defer(() => entries.close());
   new NodeDisk().makeDirectory(directory);
   const lock = await lockDirectory(directory);
@@ -120,7 +128,7 @@ export async function copyToDirectory({
   if (!isMarkedMoved(directory)) noteMoved(directory, shownAddress(url));
   const store = await openReplica({ place, log, files: entries.files, onNotice });
   opened.defer(() => store.close());
-  const engine = await recover(log, store, opened);
+  const engine = await recover(log, store, placement, opened);
   requireUnmoved();
   // An earlier, interrupted copy might already have marked the log as moved.
   for (let tries = 0; !hasMoved(log); tries++) {
@@ -151,6 +159,7 @@ function hasMoved({ end }: SharedLog): boolean {
 async function recover(
   log: PartitionLog,
   store: CheckpointStore,
+  placement: Placement | undefined,
   opened: AsyncDisposableStack,
 ): Promise<Engine> {
   const onFailed = (reason: Error): void => {
@@ -160,6 +169,7 @@ async function recover(
     clock: systemClock,
     log,
     store,
+    placement,
     onFailed,
     onWarning: () => undefined,
   });
@@ -167,6 +177,6 @@ async function recover(
   return engine;
 }
 
-function invalid(message: string, hint = "Nothing was changed."): HoldfastError {
+export function invalid(message: string, hint = "Nothing was changed."): HoldfastError {
   return new HoldfastError("config-invalid", {}, { message, hint });
 }

@@ -10,7 +10,7 @@ import { join } from "node:path";
 
 import { HoldfastError, shownAddress } from "@holdfast/protocol";
 import { hasMoved, noteMoved } from "@holdfast/storage/backup";
-import { DirectoryLockedError, requireNoObstacle } from "@holdfast/storage/data-directory";
+import { DirectoryLockedError, readLayout, requireNoObstacle } from "@holdfast/storage/data-directory";
 import { lockDirectory, type DirectoryLock, NodeDisk } from "@holdfast/storage/internals";
 
 import type { LoadedConfig } from "./config.ts";
@@ -30,24 +30,29 @@ export type OwnDirectory = {
 
 /**
  * Opens and locks a data directory. Fails with `DirectoryLockedError` if an explicitly configured directory is in use. Skips
- * the default directory if its data was copied into a shared log.
+ * the default directory if its data was copied into a shared log. `name` is set for a partition, which has the name of its
+ * server and never uses another directory.
  */
-export async function openOwnDirectory({ values, sources }: LoadedConfig): Promise<OwnDirectory> {
+export async function openOwnDirectory(
+  { values, sources }: LoadedConfig,
+  name?: string,
+): Promise<OwnDirectory> {
+  const isDefault = sources.data === "default" && name === undefined;
   for (let number = 1; ; number++) {
     const path = number === 1 ? values.data : `${values.data}-${number}`;
     requireNoObstacle(path);
     new NodeDisk().makeDirectory(path);
     try {
       const lock = await lockDirectory(path);
-      const hasOwnLog = existsSync(join(path, "log"));
-      if (hasOwnLog && hasMoved(path) && sources.data === "default") {
+      const hasOwnLog = existsSync(join(path, "log")) || readLayout(path) !== undefined;
+      if (hasOwnLog && hasMoved(path) && isDefault) {
         await lock.release();
         continue;
       }
       if (!hasOwnLog) noteMoved(path, shownAddress(values["log.url"]));
-      return { path, lock, name: nameOf(path, values["cluster.name"]) };
+      return { path, lock, name: name ?? nameOf(path, values["cluster.name"]) };
     } catch (error) {
-      const mayMove = error instanceof DirectoryLockedError && sources.data === "default";
+      const mayMove = error instanceof DirectoryLockedError && isDefault;
       if (!mayMove || number === SERVERS_MAX) throw error;
     }
   }

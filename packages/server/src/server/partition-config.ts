@@ -17,7 +17,7 @@ const DIVIDED = [
 /** `own` has the values that the supervisor determines, such as the partition's directory. */
 export function partitionConfig(
   config: LoadedConfig,
-  { count }: Placement,
+  { count, partition }: Placement,
   own: Partial<Config>,
 ): LoadedConfig {
   const { values } = config;
@@ -30,6 +30,10 @@ export function partitionConfig(
       ...values,
       ...Object.fromEntries(DIVIDED.map((key) => [key, Math.ceil(values[key] / count)])),
       "identity.keyFile": values["identity.keyFile"] || identityKeyPath(values.data),
+      "cluster.port": values["cluster.port"] && values["cluster.port"] + partition,
+      "cluster.checkpoints":
+        values["cluster.checkpoints"] &&
+        `${values["cluster.checkpoints"].replace(/\/$/, "")}/partition-${partition}`,
       ...own,
     },
   };

@@ -365,7 +365,10 @@ export const settings = {
     "",
     "Address at which the other servers reach this server. If empty, the local address of the connection to the shared log is used",
   ),
-  "cluster.port": port(0, "Port on which the other servers reach this server. 0 selects a free port"),
+  "cluster.port": port(
+    0,
+    "Port on which the other servers reach this server. Partition n uses this port plus n. 0 selects a free port",
+  ),
   "cluster.takeOverAfter": duration(
     1_500,
     "Time without a heartbeat from the leader after which another server takes over",

@@ -9,7 +9,7 @@ type System = {
   readonly name: string;
   /** The npm packages that must be installed in addition to Holdfast. */
   readonly packages: string;
-  readonly open: (address: string) => Promise<EntryStore>;
+  readonly open: (address: string, suffix: string) => Promise<EntryStore>;
 };
 
 const SYSTEMS: readonly System[] = [
@@ -17,19 +17,20 @@ const SYSTEMS: readonly System[] = [
     schemes: ["postgres:", "postgresql:"],
     name: "PostgreSQL",
     packages: "pg",
-    open: async (address) => (await import("@holdfast/log-postgres")).openPostgresEntries(address),
+    open: async (address, suffix) =>
+      (await import("@holdfast/log-postgres")).openPostgresEntries(address, suffix),
   },
   {
     schemes: ["mysql:", "mariadb:"],
     name: "MySQL",
     packages: "mysql2",
-    open: async (address) => (await import("@holdfast/log-mysql")).openMysqlEntries(address),
+    open: async (address, suffix) => (await import("@holdfast/log-mysql")).openMysqlEntries(address, suffix),
   },
   {
     schemes: ["nats:", "tls:"],
     name: "NATS JetStream",
     packages: "@nats-io/transport-node @nats-io/jetstream",
-    open: async (address) => (await import("@holdfast/log-nats")).openNatsEntries(address),
+    open: async (address, suffix) => (await import("@holdfast/log-nats")).openNatsEntries(address, suffix),
   },
 ];
 
@@ -107,8 +108,11 @@ export function reporting(entries: EntryStore): EntryStore {
   };
 }
 
-/** Connects to the shared log at `address`. Rejects with `LogUnreachableError`, or with `config-invalid` and a suggested fix. */
-export async function openEntries(address: string): Promise<EntryStore> {
+/**
+ * Connects to the shared log at `address`, or to the log of one of its partitions. Rejects with `LogUnreachableError`, or
+ * with `config-invalid` and a suggested fix.
+ */
+export async function openEntries(address: string, partition?: number): Promise<EntryStore> {
   const scheme = /^\s*([a-z]+:)\/\//i.exec(address)?.[1]?.toLowerCase() ?? "";
   const system = SYSTEMS.find(({ schemes }) => schemes.includes(scheme));
   if (system === undefined) {
@@ -119,7 +123,7 @@ export async function openEntries(address: string): Promise<EntryStore> {
     );
   }
   try {
-    return await system.open(address);
+    return await system.open(address, partition === undefined ? "" : `_p${partition}`);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ERR_MODULE_NOT_FOUND") {
       const hint = `Run: npm install ${system.packages}`;

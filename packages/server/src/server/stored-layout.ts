@@ -20,7 +20,9 @@ import type { LoadedConfig } from "./config.ts";
 
 /** Returns true if the settings or the data directory call for several partitions. */
 export function hasPartitions({ values }: LoadedConfig): boolean {
-  return values["partitions.count"] > 1 || readLayout(values.data) !== undefined;
+  return (
+    values["partitions.count"] > 1 || (values["log.url"] === "" && readLayout(values.data) !== undefined)
+  );
 }
 
 /** The caller must hold the directory's lock. A setting that has its default accepts any stored value. */

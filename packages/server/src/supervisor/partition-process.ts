@@ -6,8 +6,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { DirectoryLockedError, requirePartitionData } from "@holdfast/storage/data-directory";
 
 import { systemClock } from "../base/clock.ts";
+import type { Node } from "../cluster/node.ts";
 import { PartitionPeers } from "../cluster/partition-peers.ts";
 import type { Listeners } from "../server/listeners.ts";
+import type { Notice } from "../server/partition-host.ts";
 import type { RunningServer, ServerOptions } from "../server/running-server.ts";
 import { startServer } from "../server/server.ts";
 import type { FromProcess, ProcessFailure, StartMessage, ToProcess } from "./process-messages.ts";
@@ -19,13 +21,16 @@ const [LOCKED_MS, LOCKED_RETRY_MS] = [5_000, 50];
 export function runPartitionProcess(describe: (error: unknown, data: string) => ProcessFailure): void {
   let peers: PartitionPeers | undefined;
   let listeners: Listeners | undefined;
+  let rest: (() => void) | undefined;
+  const siblings = new Map<number, Node>();
+  const onRest = (listener: () => void): void => void (rest = listener);
   const stopping = Promise.withResolvers<void>();
   // Without a supervisor, the process has no ports. Exiting at once is as safe as any crash, and frees the data directory.
   process.on("disconnect", () => process.exit(1));
   // A terminal or a service manager signals all processes. The supervisor then stops this one.
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => undefined);
 
-  const run = async ({ config, placement, secret, epoch }: StartMessage): Promise<void> => {
+  const run = async ({ config, placement, secret, epoch, name }: StartMessage): Promise<void> => {
     const fail = (error: unknown): void => {
       const failure = describe(error, config.values.data);
       tell({ kind: "failed", failure });
@@ -47,6 +52,7 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
             tell({ kind: "listening" });
           },
           onLeader: (leader) => tell({ kind: "leader", ...leader }),
+          shared: name === undefined ? undefined : { name, siblings, tell: notify, onRest },
         },
       });
       tell({ kind: "ready", recovery: server.engine.recovery });
@@ -61,18 +67,21 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
   process.on("message", (message: ToProcess, handle) => {
     switch (message.kind) {
       case "start":
-        void run(message);
-        return;
+        return void run(message);
       case "connection":
         tell({ kind: "accepted" });
         // The handle is missing if the process has no free file descriptor.
-        if (handle) listeners?.adopt(message.port, handle as Socket);
-        return;
+        return handle ? listeners?.adopt(message.port, handle as Socket) : undefined;
       case "leader":
-        peers?.watchOf(message.partition).update(message);
-        return;
+        return peers?.watchOf(message.partition).update(message);
+      case "address":
+        return void siblings.set(message.partition, message.node);
+      case "silent":
+        return peers?.watchOf(message.partition).interrupt();
+      case "rest":
+        return rest?.();
       case "stop":
-        stopping.resolve();
+        return stopping.resolve();
     }
   });
   tell({ kind: "loaded" });
@@ -86,6 +95,10 @@ async function startWhenUnlocked(options: ServerOptions): Promise<RunningServer>
       if (!(error instanceof DirectoryLockedError) || performance.now() > until) throw error;
     }
   }
+}
+
+function notify(notice: Notice): void {
+  tell({ kind: "notice", notice });
 }
 
 function tell(message: FromProcess): void {

@@ -2,10 +2,12 @@
 
 import type { Placement } from "@holdfast/engine";
 
+import type { Node } from "../cluster/node.ts";
 import type { PartitionLeader } from "../cluster/partition-peers.ts";
 import type { LogLine } from "../logging/log-line.ts";
 import type { Recovery } from "../partition/processor.ts";
 import type { LoadedConfig } from "../server/config.ts";
+import type { Notice } from "../server/partition-host.ts";
 
 export type Port = "ingress" | "admin";
 
@@ -14,6 +16,8 @@ export type StartMessage = {
   readonly config: LoadedConfig;
   readonly placement: Placement;
   readonly secret: Uint8Array;
+  /** The name of the server, if its log is shared. */
+  readonly name?: string | undefined;
   /** Counts the processes that the supervisor has started for this partition. */
   readonly epoch: number;
 };
@@ -23,6 +27,9 @@ export type ToProcess =
   /** Comes with a socket. The process responds with `accepted`. */
   | { readonly kind: "connection"; readonly port: Port }
   | ({ readonly kind: "leader"; readonly partition: number } & PartitionLeader)
+  | { readonly kind: "address"; readonly partition: number; readonly node: Node }
+  | { readonly kind: "silent"; readonly partition: number }
+  | { readonly kind: "rest" }
   | { readonly kind: "stop" };
 
 /** The reason why a process could not start or continue, as the command line reports it. */
@@ -41,5 +48,6 @@ export type FromProcess =
   | { readonly kind: "ready"; readonly recovery: Recovery }
   | { readonly kind: "accepted" }
   | ({ readonly kind: "leader" } & PartitionLeader)
+  | { readonly kind: "notice"; readonly notice: Notice }
   | { readonly kind: "log"; readonly line: LogLine }
   | { readonly kind: "failed"; readonly failure: ProcessFailure };

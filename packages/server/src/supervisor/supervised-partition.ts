@@ -4,10 +4,12 @@ import { spawn, type ChildProcess } from "node:child_process";
 import type { Socket } from "node:net";
 
 import { EXIT_SOFTWARE_ERROR } from "../base/process-life.ts";
+import type { Node } from "../cluster/node.ts";
 import type { PartitionLeader } from "../cluster/partition-peers.ts";
 import type { LogLine } from "../logging/log-line.ts";
 import type { ServerLog } from "../logging/server-log.ts";
 import type { Recovery } from "../partition/processor.ts";
+import type { Notice } from "../server/partition-host.ts";
 import type { FromProcess, Port, ProcessFailure, StartMessage, ToProcess } from "./process-messages.ts";
 
 /** The delay before a restart doubles from the first value to the second, until a process has run for the third, in ms. */
@@ -35,6 +37,9 @@ export type SupervisedParts = {
   /** Called when the process needs the leaders of all partitions. */
   readonly onLoaded: () => void;
   readonly onLeader: () => void;
+  readonly onNotice: (notice: Notice) => void;
+  /** Called instead of a restart if the shared log has moved to a directory. */
+  readonly onMoved: (error: PartitionStartError) => void;
   /** Called when `canAccept` has become true. */
   readonly onFree: () => void;
 };
@@ -44,6 +49,8 @@ export class SupervisedPartition {
   /** Resolves when the first process is ready, and rejects if it exits before that. */
   readonly started: Promise<Recovery>;
   leader: PartitionLeader = { leader: undefined, epoch: 0 };
+  /** The address of the process, if its log is shared. */
+  address: Node | undefined;
   readonly #parts: SupervisedParts;
   readonly #starting = Promise.withResolvers<Recovery>();
   #child: ChildProcess | undefined;
@@ -70,6 +77,20 @@ export class SupervisedPartition {
 
   get isReady(): boolean {
     return this.#phase === "ready";
+  }
+
+  /** True unless another server leads the partition, or none does. */
+  get isLeading(): boolean {
+    const { name } = this.#parts.start;
+    return name === undefined || this.leader.leader?.name === name;
+  }
+
+  /** Records the partition's leader, unless a later one is known. */
+  learn({ leader, epoch }: PartitionLeader): void {
+    if (epoch < this.leader.epoch) return;
+    this.leader = { leader, epoch };
+    this.#parts.onLeader();
+    this.#parts.onFree();
   }
 
   get canAccept(): boolean {
@@ -151,8 +172,9 @@ export class SupervisedPartition {
         this.#endHandover?.(true);
         return parts.onFree();
       case "leader":
-        this.leader = { leader: message.leader, epoch: message.epoch };
-        return parts.onLeader();
+        return this.learn(message);
+      case "notice":
+        return parts.onNotice(message.notice);
       case "log":
         return parts.onLog(message.line);
     }
@@ -161,10 +183,12 @@ export class SupervisedPartition {
   #onExit(failure: ProcessFailure): void {
     this.#child = undefined;
     this.#phase = "spawned";
-    this.leader = { ...this.leader, leader: undefined };
+    if (this.isLeading) this.leader = { ...this.leader, leader: undefined };
     this.#endHandover?.(false);
     this.#starting.reject(new PartitionStartError(this.number, failure));
     if (this.#isStopping || !this.#hasBeenReady) return;
+    if (failure.error === "data-moved")
+      return this.#parts.onMoved(new PartitionStartError(this.number, failure));
     this.#parts.onLeader();
     this.#write("error", "partition-stopped", `has stopped, and will be restarted: ${failure.message}`);
     this.#restart = setTimeout(() => this.#spawn(), this.#restartMs);

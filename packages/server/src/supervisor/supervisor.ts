@@ -1,11 +1,8 @@
 /** Runs a server with several partitions. Each partition is a process, and the supervisor only owns the ports. */
 
-import { randomBytes } from "node:crypto";
-
 import { COORDINATOR } from "@holdfast/engine";
 import { HoldfastError, MINUTE } from "@holdfast/protocol";
-import { partitionDirectory, requireNoObstacle } from "@holdfast/storage/data-directory";
-import { lockDirectory, NodeDisk } from "@holdfast/storage/internals";
+import { partitionDirectory } from "@holdfast/storage/data-directory";
 
 import { innerFetch } from "../admin/inner-fetch.ts";
 import { systemClock } from "../base/clock.ts";
@@ -14,24 +11,25 @@ import { LeaderWatch } from "../cluster/leader-watch.ts";
 import { PeerClient } from "../cluster/peer-link.ts";
 import { urlOf } from "../http/http-server.ts";
 import { ReceiveBudget } from "../http/receive-budget.ts";
-import { identityKey, identityKeyPath } from "../invoker/identity-key.ts";
 import type { LogLine } from "../logging/log-line.ts";
 import type { Recovery } from "../partition/processor.ts";
-import type { Config } from "../server/config.ts";
+import type { Config, LoadedConfig } from "../server/config.ts";
+import { endFailed } from "../server/engine-options.ts";
 import { logStarted } from "../server/log-events.ts";
 import { partitionConfig } from "../server/partition-config.ts";
+import type { Notice } from "../server/partition-host.ts";
 import { closeServer, type RunningServer, type ServerOptions } from "../server/running-server.ts";
 import { accessRules, adminHosts } from "../server/served-engine.ts";
 import { prepare, sinkOf } from "../server/server.ts";
-import { openLayout } from "../server/stored-layout.ts";
-import type { Port } from "./process-messages.ts";
+import { openInstallation } from "./installation.ts";
+import type { Port, ToProcess } from "./process-messages.ts";
 import { SharedPort } from "./shared-port.ts";
 import { SupervisedPartition, type PartitionProgram, type SupervisedParts } from "./supervised-partition.ts";
 
 /** The supervisor logs these events once for the whole server. */
 const SERVER_EVENTS: ReadonlySet<string> = new Set(["started", "stopping", "stopped"]);
 
-export type SupervisorOptions = Pick<ServerOptions, "config" | "onLog" | "onWarning"> & {
+export type SupervisorOptions = Pick<ServerOptions, "config" | "onLog" | "onWarning" | "onFailed"> & {
   readonly program: PartitionProgram;
 };
 
@@ -45,44 +43,38 @@ export type RunningSupervisor = Omit<RunningServer, "engine"> & {
 /** Resolves when every partition is ready. Rejects with `PartitionStartError` if one of them cannot start. */
 export async function startSupervisor(options: SupervisorOptions): Promise<RunningSupervisor> {
   const begun = performance.now();
-  const { config, log } = prepare(options);
-  const { values } = config;
-  refuseUnsupported(values);
+  const { config: given, log } = prepare(options);
+  refuseUnsupported(given.values);
   await using opened = new AsyncDisposableStack();
   opened.defer(() => log.close());
-  requireNoObstacle(values.data);
-  new NodeDisk().makeDirectory(values.data);
-  const lock = await lockDirectory(values.data);
-  opened.defer(() => lock.release());
+  const { config, layout, generation, secret, name } = await openInstallation(given, log, opened);
+  const { values } = config;
   const partitions: SupervisedPartition[] = [];
   opened.defer(async () => {
     await Promise.all(partitions.map((each) => each.stop(values["session.drainTimeout"] + MINUTE)));
   });
-  const listen = async (
-    name: Port,
-    candidates: () => readonly SupervisedPartition[],
-  ): Promise<SharedPort> => {
-    const address = { host: values[`${name}.host`], port: values[`${name}.port`] };
-    return opened.adopt(await SharedPort.listen(name, address, candidates, log.defect), (port) =>
-      port.close(),
-    );
-  };
-  const ingress = await listen("ingress", () => preferReady(partitions));
+  const listen = async (port: Port, candidates: () => readonly SupervisedPartition[]): Promise<SharedPort> =>
+    opened.adopt(await openPort(config, port, candidates, log.defect), (each) => each.close());
+  const ingress = await listen("ingress", () => preferLeading(partitions));
   const admin = await listen("admin", () => partitions.slice(COORDINATOR, COORDINATOR + 1));
-  const { generation, ...layout } = openLayout(config);
-  // Create the key now, because the processes would race to create different ones.
-  if (values["identity.sign"] === "on")
-    identityKey(values["identity.keyFile"] || identityKeyPath(values.data));
-  const secret = randomBytes(32);
   const coordinator = new LeaderWatch(systemClock);
   const write = sinkOf(options);
-  const server = { program: options.program, log, write, partitions, coordinator, ports: [admin, ingress] };
+  const onMoved = (error: Error): void => endFailed(options, log, error);
+  const server = {
+    program: options.program,
+    log,
+    write,
+    onMoved,
+    partitions,
+    coordinator,
+    ports: [admin, ingress],
+  };
   for (let partition = 0; partition < layout.count; partition++) {
     const placement = { ...layout, partition };
     const data = partitionDirectory(values.data, generation, partition);
     const own = { data, "ingress.port": ingress.port, "admin.port": admin.port };
     partitions.push(
-      supervise({ config: partitionConfig(config, placement, own), placement, secret }, server),
+      supervise({ config: partitionConfig(config, placement, own), placement, secret, name }, server),
     );
   }
   const recoveries = await Promise.all(partitions.map(({ started }) => started));
@@ -90,8 +82,8 @@ export async function startSupervisor(options: SupervisorOptions): Promise<Runni
   const recovery = { records: sum("records"), continued: sum("continued") };
   const client = opened.adopt(new PeerClient(secret), (part) => part.close());
   const running = opened.move();
-  const urlFor = (name: Port, { port }: SharedPort): string =>
-    urlOf(values[`${name}.host`], port, values[`${name}.tls.certFile`] !== "");
+  const urlFor = (api: Port, { port }: SharedPort): string =>
+    urlOf(values[`${api}.host`], port, values[`${api}.tls.certFile`] !== "");
   const where = {
     ingressUrl: urlFor("ingress", ingress),
     adminUrl: urlFor("admin", admin),
@@ -101,7 +93,10 @@ export async function startSupervisor(options: SupervisorOptions): Promise<Runni
   return {
     ...where,
     recovery,
-    cluster: undefined,
+    get cluster() {
+      const leader = coordinator.lead?.node.name;
+      return name === undefined ? undefined : { name, isLeading: leader === name, leader };
+    },
     get pids() {
       return partitions.map(({ pid }) => pid);
     },
@@ -110,7 +105,7 @@ export async function startSupervisor(options: SupervisorOptions): Promise<Runni
   };
 }
 
-type Server = Pick<SupervisedParts, "program" | "log"> & {
+type Server = Pick<SupervisedParts, "program" | "log" | "onMoved"> & {
   readonly write: (line: LogLine) => void;
   readonly partitions: readonly SupervisedPartition[];
   readonly coordinator: LeaderWatch;
@@ -125,12 +120,16 @@ function supervise(start: SupervisedParts["start"], server: Server): SupervisedP
     program,
     start,
     log,
+    onMoved: server.onMoved,
+    onNotice: (notice) => relay(notice, partition, server),
     onLog: (line) => {
       if (!SERVER_EVENTS.has(line.kind)) server.write(ofPartition(line, number));
     },
     onLoaded: () => {
-      for (const other of partitions)
-        partition.tell({ kind: "leader", partition: other.number, ...other.leader });
+      for (const { number: other, leader, address } of partitions) {
+        partition.tell({ kind: "leader", partition: other, ...leader });
+        if (address !== undefined) partition.tell({ kind: "address", partition: other, node: address });
+      }
     },
     onLeader: () => {
       if (number === COORDINATOR) server.coordinator.update(partition.leader);
@@ -143,17 +142,48 @@ function supervise(start: SupervisedParts["start"], server: Server): SupervisedP
   return partition;
 }
 
-function refuseUnsupported(values: Config): void {
-  const key = (["log.url", "ids.formerSecret"] as const).find((each) => values[each] !== "");
-  if (key === undefined) return;
-  const message = `${key} cannot be used with several partitions`;
-  throw new HoldfastError("config-invalid", {}, { message, hint: `Remove ${key}, or use one partition.` });
+function relay(notice: Notice, from: SupervisedPartition, { partitions, coordinator }: Server): void {
+  if (notice.kind === "heard") {
+    const subject = partitions[notice.partition];
+    if (subject !== undefined && notice.epoch > subject.leader.epoch) subject.learn(notice);
+    return;
+  }
+  if (notice.kind === "address") from.address = notice.node;
+  if (notice.kind === "silent" && from.number === COORDINATOR) coordinator.interrupt();
+  for (const other of partitions) other.tell({ ...notice, partition: from.number } as ToProcess);
 }
 
-/** A process that is still loading its data gets connections only if no process is ready, so that probes are answered. */
-function preferReady(partitions: readonly SupervisedPartition[]): readonly SupervisedPartition[] {
+/** On a shared log, a default port that is in use is replaced by a free one, as it is with one partition. */
+function openPort(
+  { values, sources }: LoadedConfig,
+  name: Port,
+  candidates: () => readonly SupervisedPartition[],
+  onDefect: (error: unknown) => void,
+): Promise<SharedPort> {
+  const listen = (port: number): Promise<SharedPort> =>
+    SharedPort.listen(name, { host: values[`${name}.host`], port }, candidates, onDefect);
+  const mayMove = values["log.url"] !== "" && sources[`${name}.port`] === "default";
+  return listen(values[`${name}.port`]).catch((error: unknown) => {
+    if (mayMove && (error as NodeJS.ErrnoException).code === "EADDRINUSE") return listen(0);
+    throw error;
+  });
+}
+
+function refuseUnsupported(values: Config): void {
+  if (values["ids.formerSecret"] === "") return;
+  const message = "ids.formerSecret cannot be used with several partitions";
+  const hint = "Remove ids.formerSecret, or use one partition.";
+  throw new HoldfastError("config-invalid", {}, { message, hint });
+}
+
+/**
+ * A follower would add a hop to each request, so it gets connections only if no process leads. A process that is still
+ * loading its data gets them only if no process is ready, so that probes are answered.
+ */
+function preferLeading(partitions: readonly SupervisedPartition[]): readonly SupervisedPartition[] {
   const ready = partitions.filter(({ isReady }) => isReady);
-  return ready.length > 0 ? ready : partitions;
+  const leading = ready.filter(({ isLeading }) => isLeading);
+  return [leading, ready].find(({ length }) => length > 0) ?? partitions;
 }
 
 function ofPartition(line: LogLine, partition: number): LogLine {

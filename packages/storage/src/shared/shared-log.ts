@@ -319,11 +319,11 @@ export class SharedLog implements PartitionLog {
 
   /**
    * Stops leading and writes an `end` entry, so that another server can take over immediately. Call this only when no append
-   * is in flight.
+   * is in flight. `writer` replaces this server's name in that entry.
    */
-  async resign(): Promise<void> {
+  async resign(writer?: string): Promise<void> {
     if (!this.#isLeading || this.#failure !== undefined) return;
-    await this.#append("end", EMPTY);
+    await this.#append("end", EMPTY, writer);
     this.#isLeading = false;
   }
 

@@ -7,7 +7,7 @@ import { connectTo } from "../../shared/connect-to.ts";
 export const handOver: Command = defineCommand({
   description:
     "Use this before maintenance on the leader's machine. No requests fail, and invocations resume after their last recorded step. " +
-    "You cannot choose which follower takes over.",
+    "You cannot choose which follower takes over. With several partitions, the leader of partition 0 hands over all of its partitions.",
   args: [],
   options: changeOptions,
   examples: [{ line: "holdfast cluster hand-over", help: "transfer leadership and print the new leader" }],
@@ -18,8 +18,10 @@ export const handOver: Command = defineCommand({
     const info = await admin.handOver();
     out.endProgress();
     const [leading] = info.servers;
-    const hasMoved = leading?.name !== before?.name;
-    const name = shownLine(leading?.name ?? "");
+    const hasMoved = [info, ...(info.partitions ?? [])].every(
+      ({ servers }) => servers[0]?.name !== before?.name,
+    );
+    const name = shownLine((hasMoved ? leading : before)?.name ?? "");
     out.result(info, () =>
       out.print(
         hasMoved ? `${name} is now the leader` : `${name} is still the leader: no other server took over`,

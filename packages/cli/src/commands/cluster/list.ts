@@ -1,4 +1,4 @@
-import { shownLine, type ClusterInfo } from "@holdfast/protocol";
+import { shownLine, type ClusterInfo, type ClusterPartitionInfo } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import type { Output } from "../../output/output.ts";
@@ -20,9 +20,34 @@ export const list: Command = defineCommand({
   ],
   async run({ options, out, environment }) {
     const info = await connectTo(options, environment).admin.cluster();
-    out.result(info, () => show(info, out));
+    out.result(info, () =>
+      info.partitions === undefined ? show(info, out) : showPartitions(info.partitions, out),
+    );
   },
 });
+
+function showPartitions(partitions: readonly ClusterPartitionInfo[], out: Output): void {
+  out.list(partitions, [
+    ["PARTITION", ({ id }) => id, "right"],
+    ["LEADER", ({ servers }) => servers[0]?.name ?? { text: "unavailable", style: "red" }],
+    ["EPOCH", ({ epoch }) => epoch ?? "", "right"],
+    ["ENTRIES", ({ position }) => position ?? "", "right"],
+    [
+      "FOLLOWERS (BEHIND)",
+      ({ servers }) =>
+        servers
+          .slice(1)
+          .map(({ name, behind }) => `${name} (${behind})`)
+          .join(", "),
+    ],
+  ]);
+  for (const { id, servers } of partitions) {
+    for (const { name, unfit } of servers)
+      if (unfit !== undefined) out.note(shownLine(`${name} is unfit to lead partition ${id}: ${unfit}.`));
+    if (servers.length === 1)
+      out.note(`Partition ${id} has no followers. No server can take over if its leader fails.`);
+  }
+}
 
 function show({ servers, epoch, position, checkpointPosition }: ClusterInfo, out: Output): void {
   out.list(servers, [

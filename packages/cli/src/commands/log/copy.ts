@@ -61,11 +61,12 @@ export const copy: Command = defineCommand({
       onNotice: (message: string) => out.note(shownLine(message)),
     };
     try {
-      const { position } = await (isToShared ? copyToShared(options) : copyToDirectory(options));
-      out.result({ from: shownAddress(from), to: shownAddress(to), position }, () => {
+      const { position, partitions } = await (isToShared ? copyToShared(options) : copyToDirectory(options));
+      out.result({ from: shownAddress(from), to: shownAddress(to), position, partitions }, () => {
         out.print("Copy complete.");
         const place = isToShared ? `--log ${shellQuoted(shownAddress(to))}` : `--data ${to}`;
-        out.print(`To start the server: holdfast serve ${shownLine(place)}`);
+        const count = isToShared && partitions !== undefined ? ` --partitions ${partitions}` : "";
+        out.print(`To start the server: holdfast serve ${shownLine(place)}${count}`);
       });
     } catch (error) {
       throw startFailure(error, directory);

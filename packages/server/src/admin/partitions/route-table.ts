@@ -124,8 +124,8 @@ const ROUTINGS: Readonly<Record<string, Routing>> = {
   "GET /backup": "coordinator",
 
   // The cluster
-  "GET /cluster": "unavailable",
-  "POST /cluster/hand-over": "unavailable",
+  "GET /cluster": "merged",
+  "POST /cluster/hand-over": "merged",
   "GET /cluster-health": "coordinator",
 
   // Schedules

@@ -1,0 +1,157 @@
+/** What a cluster server adds if it is one partition of several: it shares news of leaders, and balances them. */
+
+import type { IncomingHttpHeaders } from "node:http";
+
+import { MINUTE, type ClusterInfo, type ClusterPartitionInfo } from "@holdfast/protocol";
+
+import { systemClock } from "../base/clock.ts";
+import { MISDIRECTED } from "../cluster/call-link.ts";
+import { planMoves, SteadyMove } from "../cluster/leader-balance.ts";
+import type { Member } from "../cluster/member.ts";
+import type { Node } from "../cluster/node.ts";
+import type { PartitionLeader } from "../cluster/partition-peers.ts";
+import { PARTITION_HEADER, type PeerHandler } from "../cluster/peer-link.ts";
+import { REPORT_HEADER, type Roster } from "../cluster/roster.ts";
+import type { PartitionCalls, Procedure } from "../engine/partition-calls.ts";
+import type { ServerLog } from "../logging/server-log.ts";
+import type { PartitionHost, SharedLogHost } from "./partition-host.ts";
+
+const LEADERS_HEADER = "x-holdfast-leaders";
+const BALANCE_MS = 250;
+/** A move must stay in the plan for this multiple of `cluster.takeOverAfter`. */
+const STEADY_TAKE_OVERS = 2;
+/** After an operator's handover, a server gets no partitions for this long, unless it restarts. */
+const REST_MS = 10 * MINUTE;
+const INFO_MS = 2_000;
+const INFO: Procedure<undefined, ClusterInfo> = { name: "cluster-info" };
+
+export type ClusterPartitionParts = {
+  readonly host: PartitionHost;
+  readonly shared: SharedLogHost;
+  readonly node: Node;
+  readonly member: Member;
+  readonly roster: Roster;
+  readonly isFit: () => boolean;
+  readonly takeOverMs: number;
+  readonly log: ServerLog;
+};
+
+export class ClusterPartition implements Disposable {
+  readonly #parts: ClusterPartitionParts;
+  readonly number: number;
+  readonly #move: SteadyMove;
+  readonly #timer: NodeJS.Timeout;
+  #restUntil = 0;
+  #calls: PartitionCalls | undefined;
+
+  /** Returns undefined if the server has one partition. */
+  static of(
+    host: PartitionHost | undefined,
+    parts: Omit<ClusterPartitionParts, "host" | "shared">,
+  ): ClusterPartition | undefined {
+    return host?.shared && new ClusterPartition({ ...parts, host, shared: host.shared });
+  }
+
+  private constructor(parts: ClusterPartitionParts) {
+    this.#parts = parts;
+    this.number = parts.host.peers.placement.partition;
+    this.#move = new SteadyMove(systemClock, STEADY_TAKE_OVERS * parts.takeOverMs);
+    this.#timer = setInterval(() => this.#balance(), BALANCE_MS).unref();
+    parts.shared.onRest(() => this.#rest());
+    parts.shared.tell({ kind: "address", node: parts.node });
+  }
+
+  /** False if this process must not get the partition in a planned move. */
+  get isCandidate(): boolean {
+    return !this.#isResting && this.#parts.member.isStandingBy;
+  }
+
+  get #isResting(): boolean {
+    return systemClock.elapsed() < this.#restUntil;
+  }
+
+  /**
+   * The headers of a report and of its response. They name the leaders of all partitions, because a process would not learn
+   * of a new leader while its own server's process for that partition is frozen or down.
+   */
+  headers(): Record<string, string> {
+    const leaders = this.#leads().map((lead) => ({ leader: lead?.node, epoch: lead?.epoch ?? 0 }));
+    return { [PARTITION_HEADER]: String(this.number), [LEADERS_HEADER]: JSON.stringify(leaders) };
+  }
+
+  learn({ [LEADERS_HEADER]: text }: IncomingHttpHeaders): void {
+    if (typeof text !== "string") return;
+    const known = this.#leads();
+    for (const [partition, leader] of (JSON.parse(text) as PartitionLeader[]).entries())
+      if (leader.epoch > (known[partition]?.epoch ?? 0))
+        this.#parts.shared.tell({ kind: "heard", partition, ...leader });
+  }
+
+  /** Exchanges the leaders with the sender of a report, serves procedure calls, and passes the rest to `others`. */
+  requests(others: PeerHandler): PeerHandler {
+    const next = this.#parts.host.peers.requests(others);
+    return (req, res) => {
+      if (req.headers[LEADERS_HEADER] !== undefined && req.headers[REPORT_HEADER] !== undefined) {
+        if (req.headers[PARTITION_HEADER] !== String(this.number))
+          return void res.writeHead(MISDIRECTED).end();
+        this.learn(req.headers);
+        res.setHeaders(new Map(Object.entries(this.headers())));
+      }
+      next(req, res);
+    };
+  }
+
+  /** Call it when this process has become the leader. */
+  serve(calls: PartitionCalls | undefined, info: () => ClusterInfo): void {
+    this.#calls = calls;
+    calls?.serve(INFO, info);
+  }
+
+  async partitions(): Promise<readonly ClusterPartitionInfo[]> {
+    const results = (await this.#calls?.callAll(INFO, undefined, { timeoutMs: INFO_MS })) ?? [];
+    return results.map((each, id) => ({
+      id,
+      ...(each.status === "fulfilled" ? each.value : { servers: [] }),
+    }));
+  }
+
+  /** Makes all processes of this server hand over their partitions. */
+  handOverAll(): void {
+    this.#parts.shared.tell({ kind: "rest" });
+  }
+
+  #rest(): void {
+    this.#restUntil = systemClock.elapsed() + REST_MS;
+    const { member, roster } = this.#parts;
+    // If all other servers are resting too, any of them takes over.
+    if (roster.hasSuccessor) member.handOver(this.#successor());
+  }
+
+  #leads() {
+    const { peers } = this.#parts.host;
+    return Array.from({ length: peers.placement.count }, (_, partition) => peers.watchOf(partition).lead);
+  }
+
+  #successor(): string | undefined {
+    const { node, roster, isFit } = this.#parts;
+    const moves = planMoves({
+      leaders: this.#leads().map((lead) => lead?.node.name),
+      candidates: [...roster.candidates, ...(isFit() ? [node.name] : [])],
+      leaving: this.#isResting ? node.name : undefined,
+    });
+    return moves.get(this.number);
+  }
+
+  #balance(): void {
+    const { member, node, log } = this.#parts;
+    const isLeading = member.state.role === "leading" && this.#leads()[this.number]?.node.name === node.name;
+    const to = this.#move.due(isLeading ? this.#successor() : undefined);
+    if (to === undefined) return;
+    log.write("info", "rebalancing", `Handing over to ${to}, to spread the leaders evenly`, { to });
+    member.handOver(to);
+  }
+
+  [Symbol.dispose](): void {
+    clearInterval(this.#timer);
+  }
+}

@@ -1,0 +1,121 @@
+/** Opens a shared log at startup, and checks that it has the partitions that the settings specify. */
+
+import { hash, randomBytes } from "node:crypto";
+import { readFileSync, writeFileSync } from "node:fs";
+import { isDeepStrictEqual } from "node:util";
+
+import { evenLayout, type Layout } from "@holdfast/engine";
+import { HoldfastError } from "@holdfast/protocol";
+import { type EntryStore, putMarker, readMarker } from "@holdfast/storage/shared";
+
+import { identityKey, identityKeyPath } from "../invoker/identity-key.ts";
+import type { ServerLog } from "../logging/server-log.ts";
+import type { LoadedConfig } from "./config.ts";
+import { requireCopyOf } from "./own-directory.ts";
+import { LogUnreachableError, openEntries, reached, reporting } from "./shared-log-system.ts";
+
+const FILE_MODE = 0o600;
+/** How long startup waits for the shared log's backend, and the retry interval. */
+const PATIENCE_MS = 10_000;
+const RETRY_MS = 500;
+/** The name of the agreed value that `log copy` sets when all partitions have arrived. */
+export const COPIED = "is copied";
+
+/**
+ * Opens a shared log and runs `check`, retrying briefly if the backend is unreachable. The backend may still be starting, or
+ * several servers may be creating the log concurrently.
+ */
+export async function openPatiently<Result>(
+  {
+    url,
+    partition,
+    log,
+  }: { readonly url: string; readonly partition?: number | undefined; readonly log: ServerLog },
+  check: (entries: EntryStore) => Promise<Result>,
+): Promise<readonly [EntryStore, Result]> {
+  const until = performance.now() + PATIENCE_MS;
+  for (let isTold = false; ;) {
+    let entries: EntryStore | undefined;
+    try {
+      entries = await openEntries(url, partition);
+      return [entries, await check(reporting(entries))];
+    } catch (error) {
+      await entries?.close();
+      if (!(error instanceof LogUnreachableError) || performance.now() > until) throw error;
+      if (!isTold) log.warn(`${error.message}. Retrying for up to ${PATIENCE_MS / 1_000} seconds`);
+      isTold = true;
+      await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+    }
+  }
+}
+
+/** Ensures that all servers sign their requests to handlers with the same key. */
+async function agreeOnIdentity(entries: EntryStore, directory: string): Promise<void> {
+  const path = identityKeyPath(directory);
+  identityKey(path); // Creates the key if it is missing.
+  const own = readFileSync(path);
+  const agreed = await entries.agree("identity.pem", own);
+  if (!own.equals(agreed)) writeFileSync(path, agreed, { mode: FILE_MODE });
+}
+
+/** Returns the secret and the ID of a log. Rejects if the directory has a copy of another log. */
+export async function agreeOnSecret(
+  entries: EntryStore,
+  directory: string,
+): Promise<{ readonly secret: Uint8Array; readonly logId: string }> {
+  const secret = await reached(entries.agree("secret of the servers", randomBytes(32)));
+  const logId = hash("sha256", secret).slice(0, 16);
+  requireCopyOf(logId, directory);
+  return { secret, logId };
+}
+
+/** Prepares a server that has one partition. */
+export async function joinUnpartitioned(entries: EntryStore, directory: string): Promise<void> {
+  const marker = await readMarker(entries);
+  if (marker !== undefined) throw otherCount(marker.layout.count, 1);
+  await agreeOnIdentity(entries, directory);
+}
+
+/** Prepares a server that has several partitions. The first server determines the layout. */
+export async function joinPartitioned(
+  { values, sources }: LoadedConfig,
+  log: ServerLog,
+): Promise<{ readonly layout: Layout; readonly secret: Uint8Array }> {
+  const { data, "partitions.count": count } = values;
+  const pinned = [...new Set(values["partitions.pinned"])].toSorted();
+  const [opened, joined] = await openPatiently({ url: values["log.url"], log }, async (entries) => {
+    const marker =
+      (await readMarker(entries)) ??
+      (await putMarker(entries, evenLayout(count, pinned), false)) ??
+      (await readMarker(entries));
+    if (marker === undefined) throw otherCount(1, count);
+    const { layout, isCopy } = marker;
+    if (layout.count !== count) throw otherCount(layout.count, count);
+    if (sources["partitions.pinned"] !== "default" && !isDeepStrictEqual(layout.pinned, pinned))
+      throw invalid(
+        `The shared log has the pinned services [${layout.pinned.join(", ")}], but the settings specify [${pinned.join(", ")}]`,
+        "Remove partitions.pinned.",
+      );
+    if (isCopy && (await entries.recall(COPIED)) === undefined)
+      throw invalid(
+        "The copy into this shared log is incomplete",
+        "Wait for holdfast log copy, or repeat it.",
+      );
+    const { secret } = await agreeOnSecret(entries, data);
+    await agreeOnIdentity(entries, data);
+    return { layout, secret };
+  });
+  await opened.close();
+  return joined;
+}
+
+function otherCount(stored: number, wanted: number): HoldfastError {
+  return invalid(
+    `The shared log has ${stored} ${stored === 1 ? "partition" : "partitions"}, but the settings specify ${wanted}`,
+    `Start the server with --partitions ${stored}. To add partitions, see docs/operations/partitions.md.`,
+  );
+}
+
+function invalid(message: string, hint: string): HoldfastError {
+  return new HoldfastError("config-invalid", {}, { message, hint });
+}

@@ -1,0 +1,52 @@
+/**
+ * With several partitions, each one has its own log, and the log at the configured address has a single entry that
+ * describes them. Storing that entry competes with the first entry of an ordinary log, so an address never has both.
+ */
+
+import { randomBytes } from "node:crypto";
+
+import type { Layout } from "@holdfast/engine";
+
+import type { EntryStore } from "./entry-store.ts";
+import { decodeEntry, encodeEntry, NO_MARK } from "./entry.ts";
+
+/** No program supports this edition, so servers from before partitions reject the log. */
+const EDITION = 0xffff;
+
+export type PartitionMarker = {
+  /** Distinguishes this log from all others. */
+  readonly id: string;
+  readonly layout: Layout;
+  /** True if the partitions start with the data of a directory, and are unusable until all of it has arrived. */
+  readonly isCopy: boolean;
+};
+
+/** Returns undefined if the log is empty or has one partition. */
+export async function readMarker(store: EntryStore): Promise<PartitionMarker | undefined> {
+  const { first, last } = await store.range();
+  const [stored] = first === 1 && last === 1 ? await store.read(1) : [];
+  if (stored?.position !== 1) return undefined;
+  const { edition, payload } = decodeEntry(stored.bytes, 1);
+  return edition === EDITION ? (JSON.parse(Buffer.from(payload).toString()) as PartitionMarker) : undefined;
+}
+
+/** Returns the stored marker, or undefined if the log already had an entry. */
+export async function putMarker(
+  store: EntryStore,
+  layout: Layout,
+  isCopy: boolean,
+): Promise<PartitionMarker | undefined> {
+  const marker = { id: randomBytes(8).toString("hex"), layout, isCopy };
+  const { bytes } = encodeEntry({
+    kind: "moved",
+    edition: EDITION,
+    epoch: 0,
+    position: 1,
+    previous: NO_MARK,
+    writer: `the logs of ${layout.count} partitions`,
+    payload: Buffer.from(JSON.stringify(marker)),
+  });
+  const outcome = await store.put(1, bytes);
+  if (outcome === "full") throw new Error("The shared log is full");
+  return outcome === "stored" ? marker : undefined;
+}
