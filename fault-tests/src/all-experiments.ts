@@ -8,6 +8,12 @@ import { freezes } from "./experiments/freezes.ts";
 import { fullDisks } from "./experiments/full-disks.ts";
 import { kills, killsOfApps } from "./experiments/kills.ts";
 import { lyingHandlers } from "./experiments/lying-handlers.ts";
+import {
+  partitions,
+  partitionsOnMariadb,
+  partitionsOnMysql,
+  partitionsOnNats,
+} from "./experiments/partitioned-clusters.ts";
 import { powerCuts } from "./experiments/power-cuts.ts";
 import { rates } from "./experiments/rates.ts";
 import { scarceDescriptors } from "./experiments/scarce-descriptors.ts";
@@ -37,4 +43,8 @@ export const allExperiments: readonly Experiment[] = [
   clustersOnMysql,
   clustersOnMariadb,
   clustersOnNats,
+  partitions,
+  partitionsOnMysql,
+  partitionsOnMariadb,
+  partitionsOnNats,
 ];

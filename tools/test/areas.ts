@@ -34,7 +34,7 @@ export const AREAS: readonly Area[] = [
   { name: "storage", minutes: 2, paths: ["packages/storage/"], dependsOn: [] },
   {
     name: "shared-log",
-    minutes: 6,
+    minutes: 9,
     paths: [
       "packages/log-postgres/",
       "packages/log-mysql/",
@@ -43,6 +43,7 @@ export const AREAS: readonly Area[] = [
       `${SERVER}cluster/`,
       "packages/cli/src/cluster.",
       "fault-tests/src/cluster.",
+      "fault-tests/src/partitions",
     ],
     dependsOn: ["packages/storage/src/log/"],
   },

@@ -12,13 +12,16 @@ const anyText: StandardSchema<string> = {
   },
 };
 
-export function workloadServices(ledger: LedgerWriter) {
+/** `hasUniqueTags` means that each increment has its own tag, so two invocations with one tag are a duplicate. */
+export function workloadServices(ledger: LedgerWriter, { hasUniqueTags = false } = {}) {
   let serial = 0;
   // Every execution of a step returns a different result, so that a changed result is detected.
   const unique = (): string => `${process.pid}-${(serial += 1)}`;
 
   const counter = object("counter", {
-    add: async (ctx, _tag: string) => {
+    add: async (ctx, tag: string) => {
+      if (hasUniqueTags && tag !== "check")
+        ledger.add({ kind: "observed", step: `the increment for ${tag}`, result: ctx.invocationId });
       const value = ((await ctx.state.get<number>("value")) ?? 0) + 1;
       ctx.state.set("value", value);
       ledger.add({ kind: "counted", invocation: ctx.invocationId, counter: `counter/${ctx.key}`, value });
@@ -62,7 +65,7 @@ export function workloadServices(ledger: LedgerWriter) {
     swallow: async (_ctx, text: string) => text.length,
     /** Calls an object and waits for the result. The outcomes of the two invocations must match. */
     relay: async (ctx, key: string) => {
-      const value = await ctx.call(counter.add, key, "relay");
+      const value = await ctx.call(counter.add, key, ctx.invocationId);
       return await ctx.run("note", () => value);
     },
   });

@@ -25,6 +25,8 @@ export type LoadOptions = {
   readonly clients?: number;
   /** If true, half of the calls and sends go to the handlers written with Restate's SDK. */
   readonly hasBothSdks?: boolean;
+  /** The share of requests that are additional calls of one handler to another. */
+  readonly relayShare?: number;
   /** The maximum time that a client waits between requests. */
   readonly pauseMsMax?: number;
   /**
@@ -124,9 +126,11 @@ export class Load {
   }
 
   #act(client: string, key: string): Promise<boolean> {
-    const { random, hasBothSdks = false } = this.#options;
+    const { random, hasBothSdks = false, relayShare } = this.#options;
     const counter = `c${between(random, 0, COUNTERS - 1)}`;
     const sdk = hasBothSdks && random() < 0.5 ? OF_RESTATE : "";
+    if (relayShare !== undefined && random() < relayShare)
+      return this.#caller.call(`flow${sdk}/relay`, key, counter);
     const dice = random();
     if (dice < 0.25) return this.#caller.call(`flow${sdk}/steps`, key, key);
     if (dice < 0.4) return this.#caller.send(client, `flow${sdk}/steps`, key);

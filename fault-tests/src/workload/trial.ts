@@ -69,7 +69,10 @@ export class Trial implements AsyncDisposable {
     if (this.#restateHandlers !== undefined) await engine.register(this.#restateHandlers.url);
   }
 
-  load(engine: EngineProcess, options: Pick<LoadOptions, "clients" | "pauseMsMax" | "onFailure"> = {}): Load {
+  load(
+    engine: EngineProcess,
+    options: Pick<LoadOptions, "clients" | "pauseMsMax" | "relayShare" | "onFailure"> = {},
+  ): Load {
     this.#loads += 1;
     return new Load({
       ingressUrl: engine.ingressUrl,

@@ -1,0 +1,118 @@
+/** A cluster server with several partitions, and the clients that connect to it. */
+import { readFileSync, rmSync } from "node:fs";
+
+import { EngineProcess, killProcess, until } from "@holdfast/testkit";
+
+import type { Load } from "../workload/load.ts";
+import type { Trial } from "../workload/trial.ts";
+
+export const PARTITIONS = 6;
+const SETTINGS = {
+  "partitions.count": PARTITIONS,
+  "checkpoint.interval": 2_000,
+};
+const LOAD = { clients: 3, pauseMsMax: 300, relayShare: 0.4 };
+export const PATIENCE = { msMax: 180_000 };
+
+export type MemberOptions = {
+  readonly name: string;
+  readonly trial: Trial;
+  readonly data: string;
+  readonly logUrl: string;
+  readonly takeOverMs: number;
+};
+
+export class PartitionedMember implements AsyncDisposable {
+  readonly name: string;
+  readonly #options: MemberOptions;
+  readonly #engines: EngineProcess[] = [];
+  /** The process of each partition. */
+  #pids: number[] = [];
+  #load: Load | undefined;
+
+  constructor(options: MemberOptions) {
+    this.name = options.name;
+    this.#options = options;
+  }
+
+  get engine(): EngineProcess {
+    const engine = this.#engines.at(-1);
+    if (engine === undefined) throw new Error(`${this.name} has not been started`);
+    return engine;
+  }
+
+  get output(): string {
+    return this.#engines.map(({ output }) => output).join("\n--- next process ---\n");
+  }
+
+  get isBusy(): boolean {
+    return (this.#load?.inFlight ?? 0) > 0;
+  }
+
+  /** True if the server's name in the cluster, which has a random suffix, belongs to this member. */
+  hasName(name: string | undefined): boolean {
+    return name?.startsWith(`${this.name}-`) === true;
+  }
+
+  async start(): Promise<void> {
+    const { data, logUrl, takeOverMs } = this.#options;
+    const settings = {
+      ...SETTINGS,
+      "cluster.name": this.name,
+      "cluster.takeOverAfter": `${takeOverMs}ms`,
+      "log.url": logUrl,
+    };
+    this.#engines.push(await EngineProcess.start({ data, settings }));
+    this.#pids = [...this.engine.partitionPids];
+  }
+
+  beginLoad(): void {
+    this.#load = this.#options.trial.load(this.engine, LOAD);
+  }
+
+  /** Stops the load after every waiting caller has received a response. */
+  async endLoad(): Promise<void> {
+    await this.#load?.stop(PATIENCE.msMax);
+    if ((this.#load?.aborted ?? 0) > 0) throw new Error(`Callers received no response from ${this.name}`);
+  }
+
+  /** Resolves when the next request to this server succeeds. */
+  async answers(): Promise<void> {
+    const before = this.#load?.succeeded ?? 0;
+    await until(() => (this.#load?.succeeded ?? 0) > before, `${this.name} to respond`, PATIENCE);
+  }
+
+  /** Signals the process of one partition, or the supervisor and all of its processes. */
+  signal(signal: NodeJS.Signals, partition?: number): void {
+    const pids =
+      partition === undefined ? [this.engine.pid, ...this.#pids] : this.#pids.slice(partition, partition + 1);
+    for (const pid of pids) killProcess(pid, signal);
+  }
+
+  /** Kills the process of a partition, and waits until its replacement is ready. */
+  async killPartition(partition: number): Promise<void> {
+    const restarts = (): number => this.engine.output.split("partition-restarted").length;
+    const before = restarts();
+    this.signal("SIGKILL", partition);
+    await until(() => restarts() > before, `partition ${partition} of ${this.name} to restart`, PATIENCE);
+    const { pid } = this.engine;
+    const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").trim().split(" ").map(Number);
+    const [fresh, ...more] = children.filter((child) => !this.#pids.includes(child));
+    if (fresh === undefined || more.length > 0) throw new Error(`Another process of ${this.name} has exited`);
+    this.#pids[partition] = fresh;
+  }
+
+  async killAndRestart(losesDisk: boolean): Promise<void> {
+    this.signal("SIGKILL");
+    await this.engine.exited;
+    await this.#load?.stop(0);
+    if (losesDisk) rmSync(this.#options.data, { recursive: true, maxRetries: 10 });
+    await this.start();
+    this.beginLoad();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#engines.at(-1)?.kill();
+    await this.#load?.stop(0);
+  }
+}

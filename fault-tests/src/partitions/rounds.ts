@@ -1,0 +1,195 @@
+/** Runs rounds of faults under load against three servers whose partitions have shared logs. */
+import { mkdtempSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as wait } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+
+import { seededRandom, until } from "@holdfast/testkit";
+
+import { byLength, vacuous, type Finding, type Scope } from "../experiment.ts";
+import { get } from "../workload/http.ts";
+import { between, oneOf, type Random } from "../workload/random.ts";
+import { Trial } from "../workload/trial.ts";
+import { PartitionedMember, PARTITIONS, PATIENCE } from "./partitioned-member.ts";
+
+const PROGRAM = fileURLToPath(new URL("./handler-program.ts", import.meta.url));
+const NAMES = ["s1", "s2", "s3"];
+/** The faults follow this order, so that a short run has every kind. A server's restart is by far the most expensive one. */
+const FAULTS = [
+  "a leader was killed",
+  "a leader was frozen",
+  "a server was killed",
+  "a follower was killed",
+  "a server was frozen",
+  "a follower was frozen",
+  "a leader was frozen",
+  "a leader was killed",
+  "a follower was frozen",
+  "a leader was killed",
+] as const;
+const SETTLE_EVERY = 10;
+const FREEZE_MS_MAX = 1_500;
+const ASK_MS_MAX = 5_000;
+const POLL = { ...PATIENCE, pauseMs: 200 };
+
+type Partition = { readonly servers: ReadonlyArray<{ readonly name: string; readonly unfit?: string }> };
+
+export async function runRounds(scope: Scope, logUrl: string): Promise<Finding> {
+  const { directory, random, say } = scope;
+  const rounds = scope.rounds ?? byLength(scope, { short: 6, long: 60 });
+  // A short run shares the machine with other tests, where the minimum would cause constant takeovers.
+  const takeOverMs = byLength(scope, { short: 4_000, long: 1_000 });
+  await using stack = new AsyncDisposableStack();
+  // Faults use a separate generator, so that a seed produces the same faults regardless of the number of requests.
+  const randomOfFaults = seededRandom(between(random, 0, 2 ** 30));
+  const trial = stack.use(await Trial.begin({ directory, random, program: PROGRAM }));
+  const members = NAMES.map((name) =>
+    stack.use(new PartitionedMember({ name, trial, data: directory.file(name), logUrl, takeOverMs })),
+  );
+  const cluster = new Cluster(members, trial, randomOfFaults);
+  const { verifier, acknowledgements } = trial;
+  let round = 0;
+  try {
+    await cluster.start();
+    const begun = performance.now();
+    while (round < rounds && verifier.violations.length === 0) {
+      await cluster.round(FAULTS[round++ % FAULTS.length] ?? FAULTS[0]);
+      if (round % SETTLE_EVERY !== 0 && round !== rounds) continue;
+      await cluster.settle();
+      const seconds = ((performance.now() - begun) / round / 1_000).toFixed(1);
+      say(`${round} rounds of ${seconds} s each, ${verifier.verified} acknowledgements verified`);
+    }
+  } catch (error) {
+    verifier.report({ kind: "stuck", text: String(error) });
+  }
+  if (verifier.violations.length > 0) {
+    const outputs = mkdtempSync(join(tmpdir(), "holdfast-partitions-"));
+    for (const { name, output } of members) writeFileSync(join(outputs, `${name}.log`), output);
+    say(`The server logs are in ${outputs}`);
+  }
+  const moves = members.reduce((sum, { output }) => sum + output.split('"rebalancing"').length - 1, 0);
+  const { faults, counts, evenSpreads } = cluster;
+  return {
+    rounds: round,
+    faults,
+    verified: verifier.verified,
+    violations: verifier.violations,
+    counts: { ...counts, "leaders moved by rebalancing": moves, "even spreads observed": evenSpreads },
+    notes: [],
+    vacuous: vacuous(
+      [faults >= round * 0.8, `only ${faults} faults in ${round} rounds`],
+      [acknowledgements.count > round * 10, `only ${acknowledgements.count} acknowledgements`],
+      [moves > 0, "no leader was moved by rebalancing"],
+      [evenSpreads > 0, "the machine was too busy for all servers to be fit to lead"],
+    ),
+  };
+}
+
+class Cluster {
+  readonly counts: Record<string, number> = {};
+  faults = 0;
+  evenSpreads = 0;
+  readonly #members: readonly PartitionedMember[];
+  readonly #trial: Trial;
+  readonly #random: Random;
+
+  constructor(members: readonly PartitionedMember[], trial: Trial, random: Random) {
+    this.#members = members;
+    this.#trial = trial;
+    this.#random = random;
+  }
+
+  async start(): Promise<void> {
+    await Promise.all(this.#members.map((member) => member.start()));
+    // A leader may be changing, so retry. Registration is idempotent.
+    const register = (): Promise<boolean> =>
+      this.#trial.register(this.#any().engine).then(
+        () => true,
+        () => false,
+      );
+    await until(register, "a server to register the handlers", POLL);
+    for (const member of this.#members) member.beginLoad();
+    await this.#everybodyAnswers();
+  }
+
+  /** The next round does not wait for the leaders to be rebalanced, so faults also hit handovers. */
+  async round(fault: (typeof FAULTS)[number]): Promise<void> {
+    const partition = between(this.#random, 0, PARTITIONS - 1);
+    const leader = await this.#leaderOf(partition, this.#members);
+    const others = this.#members.filter((member) => member !== leader);
+    const follower = others[between(this.#random, 0, others.length - 1)] ?? leader;
+    await until(() => this.#members.some(({ isBusy }) => isBusy), "a request to be in flight", {
+      ...PATIENCE,
+      pauseMs: 1,
+    });
+    if (fault === "a leader was killed") await leader.killPartition(partition);
+    else if (fault === "a follower was killed") await follower.killPartition(partition);
+    else if (fault === "a server was killed") await leader.killAndRestart(this.#random() < 0.3);
+    else if (fault === "a follower was frozen") {
+      follower.signal("SIGSTOP", partition);
+      await wait(this.#random() * FREEZE_MS_MAX);
+      follower.signal("SIGCONT", partition);
+    } else {
+      const frozen = fault === "a leader was frozen" ? partition : undefined;
+      leader.signal("SIGSTOP", frozen);
+      // The old leader resumes only when another server has replaced it and is serving callers.
+      await this.#leaderOf(partition, others);
+      await Promise.any(others.map((member) => member.answers()));
+      leader.signal("SIGCONT", frozen);
+    }
+    this.faults += 1;
+    this.counts[fault] = (this.counts[fault] ?? 0) + 1;
+    await this.#everybodyAnswers();
+    await this.#trial.verifier.look(this.#any().engine.ingressUrl);
+  }
+
+  /** Waits under load until the leaders are evenly spread. Then pauses the load, and waits for all invocations. */
+  async settle(): Promise<void> {
+    const isSettled = async (): Promise<boolean> => {
+      const partitions = await this.#partitions(this.#any());
+      // An unfit server gets no partitions for several minutes.
+      if (partitions.some(({ servers }) => servers.some(({ unfit }) => unfit !== undefined))) return true;
+      const isEven = this.#members.every(
+        (member) =>
+          partitions.filter(({ servers }) => member.hasName(servers[0]?.name)).length ===
+          PARTITIONS / NAMES.length,
+      );
+      if (isEven) this.evenSpreads += 1;
+      return isEven;
+    };
+    await until(isSettled, "the leaders to be evenly spread", POLL);
+    await Promise.all(this.#members.map((member) => member.endLoad()));
+    await this.#trial.verifier.settle(this.#any().engine.ingressUrl);
+    for (const member of this.#members) member.beginLoad();
+  }
+
+  /** Waits until one of `members` leads the partition. Only those members are asked. */
+  async #leaderOf(partition: number, members: readonly PartitionedMember[]): Promise<PartitionedMember> {
+    let leader: PartitionedMember | undefined;
+    const isLed = async (): Promise<boolean> => {
+      const name = (await this.#partitions(members[0] ?? this.#any()))[partition]?.servers[0]?.name;
+      leader = members.find((member) => member.hasName(name));
+      return leader !== undefined;
+    };
+    await until(isLed, `a leader of partition ${partition}`, POLL);
+    return leader as PartitionedMember;
+  }
+
+  async #partitions({ engine }: PartitionedMember): Promise<readonly Partition[]> {
+    try {
+      const { text } = await get(`${engine.adminUrl}/cluster`, AbortSignal.timeout(ASK_MS_MAX));
+      return (JSON.parse(text) as { readonly partitions?: readonly Partition[] }).partitions ?? [];
+    } catch {
+      return []; // The leader of partition 0 is changing.
+    }
+  }
+
+  async #everybodyAnswers(): Promise<void> {
+    await Promise.all(this.#members.map((member) => member.answers()));
+  }
+
+  #any(): PartitionedMember {
+    return oneOf(this.#random, this.#members as [PartitionedMember, ...PartitionedMember[]]);
+  }
+}
