@@ -256,7 +256,7 @@ export class Engine implements EngineAccess {
     if (body.kind === "pause") this.#beforePause(body.id);
     const { links } = this;
     let outcome = this.#processor.propose(body, documents);
-    if (links !== undefined && isConfigurationRecord(body))
+    if (links !== undefined && isConfigurationRecord(body) && !("dryRun" in body && body.dryRun))
       outcome = outcome.then((own) => whenConfigured(links, own));
     return this.#tracer === undefined ? outcome : this.#tracer.proposing(body, outcome);
   }

@@ -3,7 +3,7 @@
  * `PlainConnection`, so only members that are common to both may be used.
  */
 
-import { randomBytes } from "node:crypto";
+import { randomUUID } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
 
 import type { PlainRequest } from "./plain-request.ts";
@@ -19,15 +19,15 @@ export type Forwarded = {
   readonly isRepeated: boolean;
   /** Set if another partition has already authenticated the caller. */
   readonly principal?: string | undefined;
+  /** Set if another partition adds the CORS headers. Browsers reject a response that has them twice. */
+  readonly hasCors?: boolean | undefined;
   /** Set if another partition has already verified the webhook: the keys under which it is recorded. */
   readonly delivery?: { readonly key: string; readonly idempotencyKey: string | undefined } | undefined;
 };
 
-/** Invocation IDs are derived from request IDs, so those must not be guessable. */
-const requestIds = { prefix: randomBytes(10).toString("hex"), count: 0 };
-
+/** An invocation ID contains a weak hash of its request ID, so one request ID must reveal nothing about another. */
 export function newRequestId(): string {
-  return requestIds.prefix + (requestIds.count++).toString(36);
+  return randomUUID();
 }
 
 export type HttpRequest = (IncomingMessage | PlainRequest) & { readonly forwarded?: Forwarded };

@@ -95,7 +95,8 @@ function route(context: IngressContext, req: HttpRequest, res: HttpResponse): vo
 /** Sets the CORS headers for the configured origins. Returns true if the request was a preflight and has been handled. */
 function answerCors(rules: AccessRules, req: HttpRequest, res: HttpResponse): boolean {
   const { origin } = req.headers;
-  if (origin === undefined || !isOriginAllowed(rules, origin)) return false;
+  if (origin === undefined || req.forwarded?.hasCors === true || !isOriginAllowed(rules, origin))
+    return false;
   res.setHeader("access-control-allow-origin", origin);
   res.setHeader("vary", "origin");
   res.setHeader("access-control-expose-headers", EXPOSED_HEADERS);

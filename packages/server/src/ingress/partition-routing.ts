@@ -65,6 +65,7 @@ export function forwardTo(
     isRepeated: false,
     ...req.forwarded,
     principal: context.principal,
+    hasCors: true,
     delivery: known?.delivery,
   };
   forward(Object.assign(req, body === undefined ? { forwarded } : { forwarded, body }), res);

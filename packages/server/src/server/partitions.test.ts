@@ -132,3 +132,24 @@ it("calls procedures in all partitions, and passes on their errors", async (t) =
     code: "partition-unavailable",
   });
 });
+
+it("sends the CORS headers once, whichever partition owns the call", async (t) => {
+  const origin = "https://app.example";
+  const { ingressUrls, keyIn } = await servePartitions(t, SERVICES, { "ingress.corsOrigins": origin });
+  for (const owner of [0, 1]) {
+    const url = `${ingressUrls[0]}/list/${keyIn(owner)}/add`;
+    const headers = { origin, "content-type": "application/json" };
+    const response = await fetch(url, { method: "POST", headers, body: "1" });
+    assert.deepEqual(
+      [await response.json(), response.headers.get("access-control-allow-origin")],
+      [[1], origin],
+    );
+  }
+});
+
+it("completes the dry run of a registration while a partition has undelivered messages", async (t) => {
+  const { ingressUrls, keyIn, stop, clients, handlers } = await servePartitions(t, SERVICES);
+  await stop(2);
+  await post(`${ingressUrls[0]}/sender/${keyIn(0)}/send`, { to: keyIn(2), items: [1] });
+  await assert.doesNotReject(clients[0].admin.deployments.register({ url: handlers.url, dryRun: true }));
+});
