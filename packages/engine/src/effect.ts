@@ -105,8 +105,8 @@ export type OutcomeDetail = {
   /** expire: the number of invocations removed. */
   readonly removed?: number;
   /**
-   * `pending` means that a cancellation was sent to a running handler and takes effect later. `unchanged` means that the
-   * record had no effect.
+   * `pending` means that a cancellation was sent to a running handler and takes effect later, or that a `receive` record
+   * has left some of its messages unapplied. `unchanged` means that the record had no effect.
    */
   readonly pending?: boolean;
   readonly unchanged?: boolean;

@@ -266,3 +266,5 @@ export const BATCH_BYTES_MAX = 4 * 1024 * 1024;
 /** The size at which the outbox for another partition stops accepting new work. */
 export const OUTBOX_MESSAGES_MAX = 100_000;
 export const OUTBOX_BYTES_MAX = 256 * 1024 * 1024;
+/** The size of the replies at which a `receive` record stops applying messages. */
+export const REPLY_BYTES_MAX = 16 * 1024 * 1024;

@@ -2,6 +2,7 @@
 import { unreachable } from "../assert.ts";
 import { decodePartitionMessage, sentAtOf } from "../codec/partition-codec.ts";
 import type { Outcome } from "../effect.ts";
+import { REPLY_BYTES_MAX } from "../limits.ts";
 import type { PartitionMessage, ReceiveRecord, TaskMessage } from "../partition-rows.ts";
 import type { Fold } from "../rules/fold.ts";
 import { applyGrant, applyReport } from "../rules/limit-reports.ts";
@@ -19,7 +20,10 @@ import { serveInvoke, serveLookup } from "./remote-requests.ts";
 import { applyStartMessage, serveStart } from "./remote-starts.ts";
 import { applyStreamMessage } from "./stream-messages.ts";
 
-/** Ignores the messages that were already applied. The proposer bounds the number of messages. */
+/**
+ * Ignores the messages that were already applied. The proposer bounds the number of messages, but each small request can cause
+ * a reply with a large result. The record then stops early with a `pending` outcome, and the proposer must submit it again.
+ */
 export function receive(fold: Fold, { from, first, messages, acknowledged }: ReceiveRecord): Outcome {
   const { partitions } = fold.tables;
   const { received, tail } = partitions.link(from);
@@ -31,8 +35,10 @@ export function receive(fold: Fold, { from, first, messages, acknowledged }: Rec
     };
   removeAcknowledged(fold.tables, from, acknowledged);
   if (fold.tables.events.log.isBusy === true) reportEventPressure(fold);
+  const bytesMax = partitions.link(from).bytes + REPLY_BYTES_MAX;
   for (const [index, { bytes, decoded, reservedId }] of messages.entries()) {
     if (first + index <= received) continue;
+    if (partitions.link(from).bytes >= bytesMax) return { ok: true, detail: { pending: true } };
     const link = partitions.editLink(from);
     link.received = first + index;
     link.receivedSentAt = sentAtOf(bytes);

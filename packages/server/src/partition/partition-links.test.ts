@@ -3,7 +3,9 @@ import { it } from "node:test";
 
 import { sentAtOf } from "@holdfast/engine";
 
-import { service } from "../../../engine/src/testing/handlers.ts";
+import { REPLY_BYTES_MAX } from "../../../engine/src/limits.ts";
+import { sendMessage } from "../../../engine/src/rules/partition-outbox.ts";
+import { object, service } from "../../../engine/src/testing/handlers.ts";
 import { Partitions } from "../../../engine/src/testing/partitions.ts";
 import { VirtualClock } from "../base/virtual-clock.ts";
 import { PartitionLinks } from "./partition-links.ts";
@@ -27,4 +29,70 @@ it("retries the removal of acknowledged messages if its record is rejected after
   links.openOutgoing(1, { send() {}, close() {} }).receive({ received, sentAt });
   while (clock.step(10_000));
   assert.equal(tables.partitions.link(1).head, received + 1);
+});
+
+/** Returns the links of a partition whose records are applied at once, and become durable when the test says so. */
+function linksOf(world) {
+  const clock = new VirtualClock(0);
+  const outcomes: Array<() => void> = [];
+  const links = new PartitionLinks({
+    tables: world.tables,
+    clock,
+    submit: (record, done) => {
+      const { outcome } = world.apply(record);
+      outcomes.push(() => done(outcome));
+    },
+    whenDurable: (tell) => tell(),
+    reservedIdFor: () => undefined,
+  });
+  const commit = () => outcomes.splice(0).forEach((tell) => tell());
+  return { links, clock, commit };
+}
+
+it("keeps removing a backlog of acknowledged messages while further acknowledgements arrive", () => {
+  const all = new Partitions(2, [service("shop", ["buy"])]);
+  const sender = all.at(0);
+  const { partitions } = sender.tables;
+  // Bypass the records, because the tables are checked after each one.
+  for (let count = 0; count < 1_100; count++)
+    sendMessage({ tables: sender.tables, at: 1, effects: [] }, 1, { kind: "stop-run", id: "", how: "kill" });
+  const { links, clock, commit } = linksOf(sender);
+  const progress = { received: partitions.link(1).tail - 1, sentAt: 1 };
+  const endpoint = links.openOutgoing(1, { send() {}, close() {} });
+  endpoint.receive(progress);
+  while (clock.step(1_000));
+  endpoint.receive(progress);
+  commit();
+  while (clock.step(1_500));
+  assert.equal(partitions.link(1).bytes, 0);
+});
+
+it("spreads large replies over several records, and acknowledges only the requests that were applied", () => {
+  const all = new Partitions(2, [service("shop", ["buy"]), object("cart", ["add"])]);
+  const callee = all.invoke(`cart/${all.keyIn(1)}/add`);
+  all.attempt(callee).return("x".repeat(REPLY_BYTES_MAX / 2));
+  const attempt = all.attempt(all.invoke("shop/buy"));
+  const [sent, receiver] = all.worlds.map(({ tables }) => tables.partitions);
+  const first = sent.link(1).tail;
+  for (let count = 0; count < 4; count++) attempt.output(callee);
+  const { links, clock, commit } = linksOf(all.at(1));
+  const reports: number[] = [];
+  const endpoint = links.openIncoming(0, {
+    send: ({ received }) => reports.push(received - first + 1),
+    close: () => assert.fail("the connection was closed"),
+  });
+  for (const numbers of [[first, first + 1, first + 2], [first + 3]])
+    endpoint.receive({
+      first: numbers[0],
+      configVersion: 1,
+      messages: numbers.map((number) => sent.message(1, number)),
+    });
+  const replies = () => receiver.link(0).tail - 1;
+  assert.equal(replies(), 2);
+  commit();
+  while (clock.step(1_000));
+  assert.deepEqual([replies(), reports], [4, [0]]);
+  commit();
+  while (clock.step(2_000));
+  assert.deepEqual([replies(), reports], [4, [0, 4]]);
 });

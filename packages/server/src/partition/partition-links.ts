@@ -147,6 +147,11 @@ export class PartitionLinks {
 
   #removeLater(ms: number): void {
     if (this.#isClosed) return;
+    // A backlog must not wait for the timer that an acknowledgement has set in the meantime.
+    if (ms === 0) {
+      this.#stopRemoving?.();
+      this.#stopRemoving = undefined;
+    }
     this.#stopRemoving ??= this.#deps.clock.after(ms, () => {
       this.#stopRemoving = undefined;
       if (this.isPostponing) return this.#removeLater(REMOVE_MS);
@@ -298,6 +303,8 @@ class Inbox implements Endpoint<MessageBatch> {
   readonly #removable: () => number | undefined;
   /** The batches that are waiting for their configuration. The sender's window bounds them. */
   readonly #batches: MessageBatch[] = [];
+  /** The batches whose records have no outcome yet. */
+  #submitted: MessageBatch[] = [];
   #progress: Progress = { received: 0, sentAt: 0 };
   #unacknowledged = { messages: 0, bytes: 0 };
   #stopAcknowledging: (() => void) | undefined;
@@ -348,10 +355,25 @@ class Inbox implements Endpoint<MessageBatch> {
       const decoded = decodePartitionMessage(bytes);
       return { bytes, decoded, reservedId: this.#deps.reservedIdFor(decoded) };
     });
-    this.#deps.submit(
-      { kind: "receive", from: this.#from, first: batch.first, messages, acknowledged },
-      ({ ok }) => (ok ? this.#acknowledge(batch) : this.#close()),
-    );
+    const record = { kind: "receive", from: this.#from, first: batch.first, messages, acknowledged } as const;
+    const submitted = this.#submitted;
+    submitted.push(batch);
+    this.#deps.submit(record, (outcome) => {
+      // An earlier record was applied only in part, so this batch has been queued again.
+      if (submitted !== this.#submitted) return;
+      if (!outcome.ok) return this.#close();
+      if (outcome.detail?.pending === true) return this.#resubmit();
+      submitted.shift();
+      this.#acknowledge(batch);
+    });
+  }
+
+  /** Continues a batch that was applied only in part. The batches after it were rejected because of the gap. */
+  #resubmit(): void {
+    const isIdle = this.#batches.length === 0;
+    this.#batches.unshift(...this.#submitted);
+    this.#submitted = [];
+    if (isIdle) this.#submitBatches();
   }
 
   #acknowledge({ first, messages }: MessageBatch): void {
