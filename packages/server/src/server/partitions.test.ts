@@ -148,8 +148,21 @@ it("sends the CORS headers once, whichever partition owns the call", async (t) =
 });
 
 it("completes the dry run of a registration while a partition has undelivered messages", async (t) => {
-  const { ingressUrls, keyIn, stop, clients, handlers } = await servePartitions(t, SERVICES);
+  const { ingressUrls, keyIn, stop, servers } = await servePartitions(t, SERVICES);
   await stop(2);
   await post(`${ingressUrls[0]}/sender/${keyIn(0)}/send`, { to: keyIn(2), items: [1] });
-  await assert.doesNotReject(clients[0].admin.deployments.register({ url: handlers.url, dryRun: true }));
+  const { engine } = servers[0];
+  const deployment = engine.tables.deployments.get(engine.tables.service("list").deployment);
+  const { id, url, manifest, headers, metadata } = deployment;
+  const record = {
+    kind: "register-deployment",
+    id,
+    url,
+    manifest,
+    headers,
+    metadata,
+    force: false,
+    breaking: false,
+  };
+  assert.equal((await engine.propose({ ...record, dryRun: true })).ok, true);
 });
