@@ -1,18 +1,18 @@
 /** Tells the reader of a stream about a writer in another partition. The items themselves arrive as messages. */
-import { streamOutcome, writtenStream, type WrittenStream } from "@holdfast/engine";
-import { HoldfastError, type StreamOutcome } from "@holdfast/protocol";
+import { remoteOwnerOfStream, streamOutcome, writtenStream, type WrittenStream } from "@holdfast/engine";
+import { HoldfastError, type Result, type StreamOutcome } from "@holdfast/protocol";
 
 import type { EngineAccess } from "./engine-access.ts";
 import type { Procedure } from "./partition-calls.ts";
 
 /** How long one call waits for the outcome of an invocation that has not written, in ms. */
 const WAIT_MS = 8_000;
-/** The pause before each such call, in ms. Most invocations write within this time, and then need no call. */
+/** The pause before the first such call and after a failed one, in ms. Most invocations write within this time, and then need no call. */
 const PAUSE_MS = 250;
-/** A first write is confirmed by a message. These values set how often and how long a call checks for it. */
-const [CONFIRM_POLL_MS, CONFIRM_POLLS_MAX] = [5, 1_000];
+/** How often a wait for a message checks for it, in ms, and how many times it checks for the confirmation of a first write. */
+const [POLL_MS, CONFIRM_POLLS_MAX] = [5, 1_000];
 
-export type WriterEngine = Pick<EngineAccess, "tables" | "partitions" | "delay">;
+export type WriterEngine = Pick<EngineAccess, "tables" | "partitions" | "delay" | "whenDurable">;
 type Writer = { readonly id: string; readonly key: string };
 type WriterState = {
   readonly written: WrittenStream | undefined;
@@ -24,42 +24,57 @@ export type RemoteWriter = WriterState & {
   readonly now: number;
 };
 
-export const DESCRIBE_WRITER: Procedure<Writer & { readonly waits: boolean }, WriterState> = {
-  name: "describe-stream-writer",
+type WriterEnd = {
+  readonly hasWritten: boolean;
+  readonly outcome: StreamOutcome | "removed" | undefined;
+  /** The number of the newest message from the writer's partition to the stream's partition. */
+  readonly sent: number;
 };
 
-export async function describeWriter(
-  engine: EngineAccess,
-  { id, key, waits }: Writer & { readonly waits: boolean },
-): Promise<WriterState> {
+export const DESCRIBE_WRITER: Procedure<Writer, WriterState> = { name: "describe-stream-writer" };
+export const AWAIT_WRITER: Procedure<Writer, WriterEnd> = { name: "await-stream-writer" };
+
+export async function describeWriter(engine: EngineAccess, { id, key }: Writer): Promise<WriterState> {
   const read = (): WriterState => {
     const row = engine.tables.invocations.get(id);
     if (row === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
     return { written: writtenStream(row, key), outcome: row.result && streamOutcome(row, row.result) };
   };
   let state = read();
-  if (waits && state.written === undefined && state.outcome === undefined) {
-    const { promise, resolve } = Promise.withResolvers<unknown>();
-    const stop = engine.onCompleted(id, resolve);
-    await Promise.race([promise, engine.delay(WAIT_MS)]).finally(stop);
-    state = read();
-  }
   for (let polls = 0; state.written?.request !== undefined; polls++) {
     if (polls === CONFIRM_POLLS_MAX)
       throw new HoldfastError("not-ready", {
         reason: "the stream's partition has not received the items yet",
       });
-    await engine.delay(CONFIRM_POLL_MS);
+    await engine.delay(POLL_MS);
     state = read();
   }
-  await new Promise<void>((resolve, reject) => engine.whenDurable(resolve, reject));
+  await durable(engine);
   return state;
+}
+
+/** Waits for the outcome of an invocation that has not written. Without retention, its completion also removes its row. */
+export async function awaitWriter(engine: EngineAccess, { id, key }: Writer): Promise<WriterEnd> {
+  const { tables } = engine;
+  const known = tables.invocations.get(id);
+  let result = known?.result;
+  if (known !== undefined && result === undefined && writtenStream(known, key) === undefined) {
+    const { promise, resolve } = Promise.withResolvers<Result>();
+    const stop = engine.onCompleted(id, resolve);
+    result = await Promise.race([promise, engine.delay(WAIT_MS).then(() => undefined)]).finally(stop);
+  }
+  const row = tables.invocations.get(id) ?? known;
+  const outcome = row === undefined ? "removed" : result && streamOutcome(row, result);
+  const sent = tables.partitions.link(remoteOwnerOfStream(tables, key) ?? 0).tail - 1;
+  const hasWritten = writtenStream(row, key) !== undefined;
+  await durable(engine);
+  return { hasWritten, outcome, sent };
 }
 
 export async function findRemoteWriter(engine: WriterEngine, writer: Writer): Promise<RemoteWriter> {
   const { streams } = engine.tables.sequences;
   const { createdAt, next = 0 } = streams.get(writer.key) ?? {};
-  const state = await ask(engine, writer, false);
+  const state = await ask(engine, DESCRIBE_WRITER, writer);
   return { ...state, now: streams.get(writer.key)?.createdAt === createdAt ? next : 0 };
 }
 
@@ -72,27 +87,42 @@ export function watchSilentWriter(
   writer: Writer,
   report: (outcome: StreamOutcome | HoldfastError) => void,
 ): () => void {
+  const { partitions, sequences } = engine.tables;
   let isStopped = false;
+  const isNeeded = (): boolean =>
+    !isStopped && sequences.streams.get(writer.key)?.writers.has(writer.id) !== true;
   const check = async (): Promise<void> => {
     await engine.delay(PAUSE_MS);
-    if (isStopped || engine.tables.sequences.streams.get(writer.key)?.writers.has(writer.id) === true) return;
-    const { written, outcome } = await ask(engine, writer, true);
-    if (written !== undefined) return;
-    if (outcome === undefined) start();
-    else report(outcome);
+    while (isNeeded()) {
+      const { hasWritten, outcome, sent } = await ask(engine, AWAIT_WRITER, writer);
+      if (hasWritten) return;
+      if (outcome === undefined) continue;
+      // A removed invocation may have written, so the report must not overtake its messages.
+      const from = partitions.remoteOwnerOf(writer.id) ?? 0;
+      while (isNeeded() && partitions.link(from).received < sent) await engine.delay(POLL_MS);
+      await durable(engine);
+      if (!isNeeded()) return;
+      const details = { invocationId: writer.id };
+      return report(outcome === "removed" ? new HoldfastError("invocation-not-found", details) : outcome);
+    }
   };
-  const start = (): void =>
-    void check().catch((error: unknown) => {
-      if (error instanceof HoldfastError && error.code === "invocation-not-found") report(error);
-      else start(); // The writer's partition is unavailable.
-    });
+  // A check fails while the writer's partition is unavailable.
+  const start = (): void => void check().catch(start);
   start();
   return () => (isStopped = true);
 }
 
-function ask({ tables, partitions }: WriterEngine, writer: Writer, waits: boolean): Promise<WriterState> {
+function ask<Output>(
+  { tables, partitions }: WriterEngine,
+  procedure: Procedure<Writer, Output>,
+  writer: Writer,
+): Promise<Output> {
   const partition = tables.partitions.remoteOwnerOf(writer.id);
   if (partitions === undefined || partition === undefined)
     throw new HoldfastError("partition-unavailable", { partition });
-  return partitions.call(partition, DESCRIBE_WRITER, { ...writer, waits });
+  return partitions.call(partition, procedure, writer);
+}
+
+function durable(engine: WriterEngine): Promise<void> {
+  return new Promise((resolve, reject) => engine.whenDurable(resolve, reject));
 }

@@ -40,7 +40,7 @@ export type StreamRequest = StreamName & {
 /** The value of an item is in its stored form. */
 export type StoredStreamEvent = StreamEvent<Uint8Array>;
 
-type FeedEngine = Pick<EngineAccess, "tables" | "watchStream" | "onCompleted" | "whenDurable"> & WriterEngine;
+type FeedEngine = Pick<EngineAccess, "tables" | "watchStream" | "onCompleted"> & WriterEngine;
 
 /** The position before the first entry of a stream that does not exist yet. */
 const NO_STREAM = "0-0";

@@ -3,6 +3,7 @@ import { hash } from "node:crypto";
 import { it } from "node:test";
 
 import { connect } from "@holdfast/client";
+import { streamKey } from "@holdfast/engine";
 import { event, handler, object, service, workflow } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
@@ -126,6 +127,53 @@ it("does not end a reader while the writer's last items are in an outbox", async
   assert.deepEqual(
     (await reading).map(({ value, outcome }) => value ?? outcome),
     [...Array.from({ length: 300 }).keys(), "succeeded"],
+  );
+});
+
+for (const count of [0, 300])
+  it(`gives a reader the ${count} items and the outcome of a writer that is not retained`, async (t) => {
+    const gate = Promise.withResolvers<void>();
+    const writer = object("writer", {
+      write: async (ctx, name: string) => {
+        await ctx.run("think", () => gate.promise);
+        for (let item = 0; item < count; item++) ctx.stream(name).write(item);
+      },
+    });
+    const { clients, keyIn, servers } = await servePartitions(t, [writer], { "retention.journal": "0s" });
+    const { invocationId } = await clients[1].send(writer.write, keyIn(1), keyIn(2));
+    const waits = t.mock.method(servers[1].engine, "onCompleted");
+    const reading = Array.fromAsync(clients[0].stream(keyIn(2), { invocationId }));
+    await until(() => waits.mock.callCount() > 0);
+    gate.resolve();
+    assert.deepEqual(
+      (await reading).map(({ value, outcome }) => value ?? outcome),
+      [...Array.from({ length: count }).keys(), "succeeded"],
+    );
+  });
+
+it("keeps the streams of different scopes apart, in the partitions of their scopes", async (t) => {
+  const writer = service("writer", {
+    write: async (ctx, other: string) => {
+      ctx.stream("log").write("own");
+      ctx.stream("log", { scope: other }).write("other");
+    },
+  });
+  const { clients, keyIn, servers } = await servePartitions(t, [writer]);
+  const scopes = [keyIn(1), keyIn(2)];
+  const { invocationId } = await clients[0].send(writer.write, scopes[1], { scope: scopes[0] });
+  const read = async (scope: string) => {
+    const token = await clients[1].streamToken("log", { scope });
+    const events = await Array.fromAsync(clients[0].stream("log", { scope, invocationId, token }));
+    return events.map(({ value, outcome }) => value ?? outcome).join();
+  };
+  assert.deepEqual(await Promise.all(scopes.map(read)), ["own,succeeded", "other,succeeded"]);
+  const has =
+    (scope: string) =>
+    ({ engine }) =>
+      engine.tables.sequences.streams.get(streamKey({ name: "log", scope })) !== undefined;
+  assert.deepEqual(
+    scopes.map((scope) => servers.findIndex(has(scope))),
+    [1, 2],
   );
 });
 
