@@ -64,11 +64,18 @@ export type InvokeMessage = {
   readonly isCancelled?: true | undefined;
   /** The key of the sender's document that receives the outcome. See `records/remote-starts.ts`. */
   readonly replyTo?: string | undefined;
+  /** See `InvokeRecord`. */
+  readonly replyIf?: string | undefined;
 };
 
 /** The messages about invocations that a schedule, a subscription or the database outbox starts in another partition. */
 export type StartMessage =
-  | { readonly kind: "start-outcome"; readonly key: string; readonly text: string }
+  | {
+      readonly kind: "start-outcome";
+      readonly key: string;
+      readonly text: string;
+      readonly replyIf?: string | undefined;
+    }
   | {
       readonly kind: "run-report";
       readonly schedule: string;

@@ -56,6 +56,8 @@ export type InvokeRecord = {
   readonly extras?: CallExtras & {
     /** Required if the ID belongs to another partition: the key of the document that receives the outcome. */
     readonly replyTo?: string;
+    /** The key of a document that must still exist when the outcome arrives. Otherwise, the outcome is discarded. */
+    readonly replyIf?: string;
   };
 };
 

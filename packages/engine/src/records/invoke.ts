@@ -55,8 +55,8 @@ function forward(fold: Fold, record: InvokeRecord, replyTo: string): Outcome {
   if (to === undefined) return { ok: false, code: "internal-error", message: `${record.id} is a local ID` };
   const refusal = refuseFullOutbox(fold.tables, to);
   if (refusal !== undefined) return { ok: false, ...refusal };
-  const queueing = record.extras?.queueing;
-  forwardSubmission(fold, { ...record, extras: queueing && { queueing }, replyTo });
+  const { queueing, replyIf } = record.extras ?? {};
+  forwardSubmission(fold, { ...record, extras: queueing && { queueing }, replyTo, replyIf });
   return { ok: true, detail: { id: record.id, pending: true } };
 }
 

@@ -8,6 +8,7 @@ import { applyRunReport } from "../rules/schedules.ts";
 import { refuseFullInbox, submit, type Submission } from "../rules/submit.ts";
 import type { RunReport } from "../schedule-rows.ts";
 import { aliasKey } from "../tables/partition-tables.ts";
+import { documentKey } from "../tables/tables.ts";
 import { cancelInvocation } from "./cancel.ts";
 import { invoke } from "./invoke.ts";
 import { keepDocuments } from "./keep-documents.ts";
@@ -24,7 +25,12 @@ export function serveStart(fold: Fold, from: number, message: InvokeMessage, res
     // A full inbox cannot reject the record, because later records are already on their way. Only a conflict is reported.
     const existing = submitAccepted(fold, id, call);
     if (existing !== undefined)
-      sendMessage(fold, from, { kind: "start-outcome", key: replyTo, text: existing });
+      sendMessage(fold, from, {
+        kind: "start-outcome",
+        key: replyTo,
+        text: existing,
+        replyIf: message.replyIf,
+      });
   } else {
     const outcome = invoke(fold, { kind: "invoke", ...call, ...(extras && { extras }) });
     const text = JSON.stringify(outcome.ok ? { ok: true } : outcome);
@@ -60,8 +66,12 @@ function submitAccepted(fold: Fold, sentId: string, call: Submission): string | 
 
 export function applyStartMessage(fold: Fold, message: StartMessage): void {
   const { tables } = fold;
-  if (message.kind === "start-outcome") keepDocuments(tables, [message]);
-  else if (message.kind === "run-report") applyRunReport(fold, message.schedule, message.id, message.report);
+  if (message.kind === "start-outcome") {
+    const { replyIf } = message;
+    if (replyIf === undefined || tables.documents.get(documentKey(replyIf)) !== undefined)
+      keepDocuments(tables, [message]);
+  } else if (message.kind === "run-report")
+    applyRunReport(fold, message.schedule, message.id, message.report);
   else {
     const id = tables.partitions.aliases.get(aliasKey(message.id)) ?? message.id;
     // A reserved ID can belong to another caller's run by now.

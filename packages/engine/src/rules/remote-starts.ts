@@ -1,4 +1,5 @@
 /** Starts invocations in other partitions for senders that are not handlers. */
+import type { InvokeMessage } from "../partition-rows.ts";
 import type { Fold } from "./fold.ts";
 import { sendMessage } from "./partition-outbox.ts";
 import type { Submission } from "./submit.ts";
@@ -9,7 +10,7 @@ import type { Submission } from "./submit.ts";
  */
 export function forwardSubmission(
   fold: Fold,
-  submission: Submission & { readonly replyTo?: string },
+  submission: Submission & Pick<InvokeMessage, "replyTo" | "replyIf">,
 ): boolean {
   const to = fold.tables.partitions.remoteOwnerOf(submission.id);
   if (to === undefined) return false;

@@ -27,7 +27,7 @@ type InvokeRecord = Extract<RecordBody, { readonly kind: "invoke" }>;
 export function placeRecord(
   tables: Tables,
   record: InvokeRecord,
-  replyTo: string,
+  reply: { readonly replyTo: string; readonly replyIf?: string },
   spreads = true,
 ): InvokeRecord {
   const { placement } = tables.partitions;
@@ -36,7 +36,7 @@ export function placeRecord(
   const place = placeOfCall(tables, { ...target, idempotencyKey, queueing: extras?.queueing });
   const id = place === undefined && spreads ? placedId(placement, record.id, undefined) : record.id;
   const isRemote = tables.partitions.remoteOwnerOf(id) !== undefined;
-  return isRemote ? { ...record, id, extras: { ...extras, replyTo } } : { ...record, id };
+  return isRemote ? { ...record, id, extras: { ...extras, ...reply } } : { ...record, id };
 }
 
 export type CopiedObject = ObjectRow & { readonly listRows: ReturnType<typeof listsOf> };

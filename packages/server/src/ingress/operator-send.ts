@@ -82,7 +82,7 @@ function proposeRow(
   record: ReturnType<typeof invokeRecord>,
   { source, documents, replyTo }: RowSend,
 ): Promise<Outcome> {
-  const placed = placeRecord(engine.tables, { ...record, source }, replyTo);
+  const placed = placeRecord(engine.tables, { ...record, source }, { replyTo });
   const pending = placed.extras?.replyTo === undefined ? [] : [{ key: replyTo, text: "" }];
   return engine.propose(placed, [...documents, ...pending]);
 }

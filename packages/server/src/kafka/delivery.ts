@@ -120,10 +120,13 @@ export class Delivery {
     try {
       const create = await prepareRecord(engine, limits, subscription, record);
       const replyTo = `${conflictsPrefix(subscription.id)}${partition}/${offset}`;
+      const position = this.#position(after);
+      // Deleting the subscription removes its positions, so a late conflict leaves no document.
+      const reply = { replyTo, replyIf: position.key };
       // An ordered call stays in this partition if it can, because waiting for a remote one is slower.
-      const invoke = placeRecord(engine.tables, create(), replyTo, lane === undefined);
+      const invoke = placeRecord(engine.tables, create(), reply, lane === undefined);
       const order = lane === undefined ? [] : [this.#progress.lanes.change(lane, { id: invoke.id })];
-      const rejection = await this.#propose(invoke, [this.#position(after), ...order], signal);
+      const rejection = await this.#propose(invoke, [position, ...order], signal);
       // The object's queue is full, or the handler has changed since the record was prepared.
       if (rejection !== undefined) return { status: "throttled", message: rejection.message };
       this.#backlog.add(invoke.id);

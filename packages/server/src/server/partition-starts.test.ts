@@ -3,11 +3,13 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { it } from "node:test";
 
-import { handler, object, service, workflow } from "@holdfast/sdk";
+import { event, handler, object, service, workflow } from "@holdfast/sdk";
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
+import { documentsUnder } from "../engine/documents.ts";
 import { defaultCallLimits } from "../ingress/ingress-settings.ts";
 import { Delivery } from "../kafka/delivery.ts";
+import { removalOf } from "../kafka/stored.ts";
 import { servePartitions } from "./testing/partitions.ts";
 
 const post = async (url: string, body?: unknown, headers = {}) => {
@@ -139,4 +141,44 @@ it("delivers Kafka records in order, with back-pressure, and records conflicts",
   await deliver(7, 8);
   await until(() => delivery.noteConflicts(signal).then(() => failures.length > 0 && notes.length > 0));
   assert.deepEqual([failures.map(({ offset }) => offset), notes], [["8"], [7]]);
+});
+
+it("discards a conflict that arrives after its subscription was deleted", async (t) => {
+  const { servers, keyIn, stop, start } = await serveNotes(t);
+  const { engine } = servers[0];
+  const subscription = { id: "sub_1", topic: "t", service: "order", handler: "run" };
+  const parts = { engine, limits: defaultCallLimits, subscription, onFailure: () => {} };
+  const delivery = new Delivery(parts, { backlogMax: 100, isOrdered: false });
+  const record = { partition: 0, timestamp: 0n, key: Buffer.from(keyIn(1)), value: Buffer.from("1") };
+  await stop(1);
+  for (const offset of [0n, 1n]) await delivery.deliver("topic", { ...record, offset }, t.signal);
+  await engine.propose({ kind: "keep-documents" }, removalOf(engine.tables, subscription.id));
+  const { received } = engine.tables.partitions.link(1);
+  await start(1);
+  await until(() => engine.tables.partitions.link(1).received > received);
+  assert.deepEqual(documentsUnder(engine.tables, "kafka/", 10), []);
+});
+
+it("sends the event of an outbox row once, to a subscriber whose partition is unavailable", async (t) => {
+  const path = join(temporaryDirectory(t), "shop.db");
+  const db = new DatabaseSync(path, { timeout: 5_000 });
+  const seen = [];
+  const paid = event("paid", { key: (payment: { order: string }) => payment.order });
+  const books = object("books", {
+    add: handler({ on: paid }, (ctx, { amount }) => ctx.run("note", () => void seen.push(amount))),
+  });
+  const settings = { "outbox.url": `sqlite:${path}`, "outbox.table": "jobs", "outbox.interval": "10ms" };
+  const { keyIn, stop, start } = await servePartitions(t, [books], settings);
+  t.after(() => db.close());
+  await until(() => db.prepare("SELECT 1 FROM sqlite_master WHERE name = 'jobs'").get());
+  await stop(2);
+  const insert = db.prepare(
+    "INSERT INTO jobs (handler, object_key, idempotency_key, input) VALUES ('event:paid', ?, ?, ?)",
+  );
+  for (const amount of [1, 1, 2])
+    insert.run(keyIn(2), `id${amount}`, JSON.stringify({ order: keyIn(2), amount }));
+  await until(() => db.prepare("SELECT 1 FROM jobs").get() === undefined);
+  await start(2);
+  await until(() => seen.includes(2));
+  assert.deepEqual(seen, [1, 2]);
 });
