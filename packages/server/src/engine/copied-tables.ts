@@ -40,12 +40,6 @@ export class CopiedTables {
     });
   }
 
-  clear(): void {
-    this.#copies.clear();
-    this.#objects.clear();
-    this.bytes = 0;
-  }
-
   /** Copies the remote invocations among `ids`, or refreshes their copies. Stops once the copies exceed `bytesMax`. */
   async load(ids: readonly string[], detail: Detail, bytesMax = Infinity): Promise<void> {
     for await (const copy of readRemote(this.#engine, ids, detail)) {

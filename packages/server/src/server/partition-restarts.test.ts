@@ -90,3 +90,20 @@ it("joins the finished remote callee of a call that a restart issues again", asy
   assert.match(reason, /state that has changed/);
   assert.deepEqual([Buffer.from((await resultOf(newInvocationId)).value).toString(), runs], ["1", 1]);
 });
+
+it("reads the remote callees of all kept calls with one request", async (t) => {
+  const bank = object("bank", { pay: (ctx) => ctx.sleep("1h") });
+  const shop = object("shop", {
+    buy: (ctx, key: string) => Promise.all(Array.from({ length: 10 }, () => ctx.call(bank.pay, key))),
+  });
+  const { adminUrl, clients, keyIn, servers } = await servePartitions(t, [bank, shop]);
+  const { engine } = servers[0];
+  const { invocationId: id } = await clients[0].send(shop.buy, keyIn(0), keyIn(1));
+  // The journal then has the input, the calls and the IDs of their callees.
+  await until(() => engine.tables.invocations.get(id).journalLength === 21);
+  await clients[0].admin.invocations.kill(id);
+  const calls = t.mock.method(engine.partitions, "call");
+  const { outcome } = await post(`${adminUrl}/invocations/${id}/restart`, { fromCommand: 10 });
+  const reads = calls.mock.calls.filter(({ arguments: [, { name }] }) => name === "read-invocations");
+  assert.deepEqual([outcome, reads.length], ["done", 1]);
+});

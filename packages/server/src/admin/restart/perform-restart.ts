@@ -31,8 +31,8 @@ export type RestartOptions = {
 };
 
 /**
- * Resolves when the last slice is durable. Throws if the restart is rejected, in which case nothing has changed. Throws
- * `outcome-unknown` if the server stops during the restart.
+ * Resolves when the last slice is durable. Throws if the restart is rejected, in which case only callees in other
+ * partitions may have been restarted. Throws `outcome-unknown` if the server stops during the restart.
  */
 export async function performRestart(
   engine: EngineAccess,
@@ -95,7 +95,9 @@ async function startRestart(
       invocationId: id,
       reason: "other requests kept changing its state while the restart was being planned",
     },
-    { hint: "Nothing was changed. Retry when the object is idle." },
+    {
+      hint: `${hasRestartedCallees ? "Only its callees in other partitions were restarted" : "Nothing was changed"}. Retry when the object is idle.`,
+    },
   );
 }
 

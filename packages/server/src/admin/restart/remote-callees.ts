@@ -28,9 +28,8 @@ export function withRemoteCallees<Result>(
   return new RemotePlanning(engine).run(start);
 }
 
-/** Consecutive computations share their copies. */
 class RemotePlanning {
-  readonly planner: Planner;
+  readonly #planner: Planner;
   readonly #engine: EngineAccess;
   readonly #copies: CopiedTables;
   readonly #unconfirmed = new Map<string, Readonly<Invocation>>();
@@ -41,15 +40,14 @@ class RemotePlanning {
     this.#copies = new CopiedTables(engine, (row) => {
       if (refuseUnconfirmed(row) !== undefined) this.#unconfirmed.set(row.id, row);
     });
-    this.planner = {
-      tables: partitions.placement === undefined ? engine.tables : this.#copies.tables,
+    this.#planner = {
+      tables: this.#copies.tables,
       invocationIdFor: (address) => engine.invocationIdFor(address),
       isRemote: (id) => partitions.remoteOwnerOf(id) !== undefined,
     };
   }
 
   run<Result>(start: (planner: Planner) => Work<Result>): Result | Promise<Result> {
-    if (this.#copies.bytes > COPIED_BYTES_MAX / 4) this.#copies.clear();
     const attempt = (): Work<readonly [Result] | undefined> => this.#attempt(start);
     const first = withPauses(this.#engine, attempt);
     if (first !== undefined && !(first instanceof Promise)) return first[0];
@@ -69,7 +67,7 @@ class RemotePlanning {
     this.#unconfirmed.clear();
     const isComplete = (): boolean => this.#copies.missing.size + this.#unconfirmed.size === 0;
     try {
-      const result = yield* start(this.planner);
+      const result = yield* start(this.#planner);
       return isComplete() ? [result] : undefined;
     } catch (error) {
       if (isComplete()) throw error;

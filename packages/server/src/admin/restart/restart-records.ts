@@ -147,6 +147,11 @@ export function* restartFrom(
   };
   const history = yield* readHistory(tables, row);
   const kept = history.steps.slice(0, fromCommand + 1);
+  // The check of the journal stops at the first missing callee. Looking up all of them now requests their copies together.
+  for (const { callee, doneAt } of engine.isRemote === undefined ? [] : kept) {
+    if (callee !== undefined && doneAt === Infinity) tables.invocations.get(callee);
+    yield ROW_COST;
+  }
   const refusal = (reason: string): HoldfastError =>
     new HoldfastError("restart-point-invalid", {
       invocationId: row.id,
