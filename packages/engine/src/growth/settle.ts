@@ -61,6 +61,8 @@ export function settle(all: readonly Tables[], layout: Layout): void {
         if (must(partitions[to], "partition").receive(from, sender, to)) isBusy = true;
     if (!isBusy) isBusy = partitions.filter((partition) => partition.closeExecutions()).length > 0;
   }
+  // The new outboxes are empty, so no acknowledgement would tell the partitions to accept events again.
+  for (const { events } of all) if (events.log.isBusy === true) events.editLog().isBusy = false;
 }
 
 class Settling {
@@ -90,11 +92,12 @@ class Settling {
     for (let first = received + 1; first < tail; first++) {
       const bytes = sender.partitions.message(to, first);
       const decoded = decodePartitionMessage(bytes);
+      const starts = decoded.kind === "emit" ? decoded.starts : decoded.kind === "invoke" ? [decoded] : [];
       // Only a server has the secret from which the reserved ID is derived.
       if (
-        decoded.kind === "invoke" &&
-        decoded.target.kind === "run" &&
-        reservationOf(this.#tables, decoded.target) !== undefined
+        starts.some(
+          ({ target }) => target.kind === "run" && reservationOf(this.#tables, target) !== undefined,
+        )
       )
         throw new GrowthError(`A workflow is still being sent to partition ${to}`, RUN_FIRST);
       this.#apply({ kind: "receive", from, first, messages: [{ bytes, decoded }], acknowledged: 0 });

@@ -14,7 +14,7 @@ import {
 } from "../codec/row-codec.ts";
 import { STREAM_CODEC } from "../codec/sequence-codec.ts";
 import type { BatchRow, EventWaiterRow, TopicRow } from "../event-rows.ts";
-import { partitionOfId, partitionOfPlace, placeOf, type Layout } from "../placement.ts";
+import { COORDINATOR, partitionOfId, partitionOfPlace, placeOf, type Layout } from "../placement.ts";
 import type { HandlerOutcomes } from "../release-rows.ts";
 import type { Debt, Invocation, TimerRow } from "../rows.ts";
 import { groupKeyOf } from "../rules/call-groups.ts";
@@ -23,7 +23,7 @@ import { queueingOf } from "../rules/limit-rules.ts";
 import { placeOfStream } from "../rules/remote-streams.ts";
 import { columnsOf } from "../tables/invocation-table.ts";
 import type { CheckpointWrite } from "../tables/packed-writes.ts";
-import { GROUPS, splitObjectKey, type Tables } from "../tables/tables.ts";
+import { documentKey, GROUPS, splitObjectKey, type Tables } from "../tables/tables.ts";
 import { GrowthError } from "./growth-error.ts";
 import type { SettledRows } from "./settled-rows.ts";
 
@@ -31,6 +31,15 @@ import type { SettledRows } from "./settled-rows.ts";
 const EXCEPTIONS_MAX = 10_000;
 /** The ingress does not follow a longer chain of callers either. */
 const CALLERS_MAX = 100;
+/** The number of principals that are cached. IDs sort by time, so a caller is usually copied shortly before its callee. */
+const PRINCIPALS_MAX = 100_000;
+/** The server's documents that every part of a partition needs. */
+const SHARED_DOCUMENTS: ReadonlySet<string> = new Set(
+  ["ids-secret", "stream-tokens/secret", "incident-cursors/failed-undos"].map(documentKey),
+);
+/** The key prefixes of the incidents that operators see, with one partition and with several. */
+const INCIDENTS = documentKey("incidents/");
+const MERGED_INCIDENTS = documentKey("merged-incidents/");
 const TOPIC = jsonCodec<TopicRow>("A topic");
 const WAITER = jsonCodec<EventWaiterRow>("An event waiter");
 const NO_OUTCOMES = { succeeded: 0, failed: 0, stalled: 0 };
@@ -68,6 +77,7 @@ export class Split {
   readonly #rebuilt = new Map<number, Rebuilt>();
   /** The new partition of each list and stream, by its number. */
   readonly #sequences = new Map<number, number>();
+  readonly #principals = new Map<string, string | undefined>();
   #exceptions = 0;
 
   constructor(options: SplitOptions) {
@@ -114,13 +124,16 @@ export class Split {
           if (value !== undefined) yield [to, { table, key, value }];
         }
       }
+    if (this.#old.oldCount > 1) return;
+    for (const [key, value] of rows.all("meta", INCIDENTS))
+      yield [COORDINATOR, { table: "meta", key: MERGED_INCIDENTS + key.slice(INCIDENTS.length), value }];
   }
 
   *#invocation(row: Invocation): Generator<Write, void, void> {
     const { id, target } = row;
     const to = this.#place(row);
     this.#withdraw(row, to);
-    if (row.source.kind === "invocation") setExtras(row, { principal: principalOf(this.#old.tables, row) });
+    if (row.source.kind === "invocation") this.#noteCaller(row);
     if (row.status !== "completed" && row.deployment !== undefined) this.#count(to, row.deployment);
     if (row.extras?.stalledOn !== undefined)
       this.#count(to, `releases/${target.service} ${row.extras.stalledOn} ${target.handler}`);
@@ -128,6 +141,30 @@ export class Split {
     yield [to, { table: "invocations", key: id, value: encodeInvocation(row), columns: columnsOf(row) }];
     for (const key of row.chunks.map((first) => chunkKey(id, first)))
       yield [to, { table: "journal", key, value: must(this.#old.rows.chunk(key), `journal chunk ${key}`) }];
+  }
+
+  /** Stores what a callee can no longer look up if its callers end up in other partitions. */
+  #noteCaller(row: Invocation): void {
+    const target = this.#old.tables.invocations.get(row.source.id)?.target;
+    if (target !== undefined)
+      setExtras(row, { caller: { service: target.service, key: target.key, handler: target.handler } });
+    const principal = this.#principalOf(row);
+    setExtras(row, { principal });
+    if (this.#principals.size === PRINCIPALS_MAX) this.#principals.clear();
+    this.#principals.set(row.id, principal);
+  }
+
+  /** Returns the ingress principal who started the chain of calls. */
+  #principalOf(row: Readonly<Invocation>): string | undefined {
+    let each: Readonly<Invocation> | undefined = row;
+    for (let depth = 0; each !== undefined && depth < CALLERS_MAX; depth++) {
+      const { kind, id }: Invocation["source"] = each.source;
+      if (each.extras?.principal !== undefined) return each.extras.principal;
+      if (kind === "ingress") return id || undefined;
+      if (this.#principals.has(id)) return this.#principals.get(id);
+      each = this.#old.tables.invocations.get(id);
+    }
+    return undefined;
   }
 
   /** Returns the new partition of an invocation, and adds an exception if its ID would select another one. */
@@ -226,7 +263,9 @@ export class Split {
         );
       }
       case "documents":
-        return key === "documents/ids-secret" ? "all" : partition;
+        // A bulk action skips an invocation only if the invocation's own partition has the link.
+        if (second === "audit-links") return this.#ofId(key.split("/")[2] ?? "");
+        return SHARED_DOCUMENTS.has(key) ? "all" : partition;
       case "releases":
         return (to) => this.#releasesIn(to, key, value);
       case "deadlock":
@@ -314,17 +353,6 @@ export class Split {
   #counted(to: number, name: string): number {
     return this.rebuiltIn(to).counts.get(name) ?? 0;
   }
-}
-
-/** Returns the ingress principal who started the chain of calls. The callers may end up in other partitions. */
-function principalOf({ invocations }: Tables, row: Readonly<Invocation>): string | undefined {
-  let each: Readonly<Invocation> | undefined = row;
-  for (let depth = 0; each !== undefined && depth < CALLERS_MAX; depth++) {
-    if (each.extras?.principal !== undefined) return each.extras.principal;
-    if (each.source.kind === "ingress") return each.source.id || undefined;
-    each = invocations.get(each.source.id);
-  }
-  return undefined;
 }
 
 function isGrouped(row: Readonly<Invocation>): boolean {

@@ -14,7 +14,7 @@ import { FINE_MS } from "../history/history.ts";
 import type { DetectorState, Finding, MissedRange } from "./finding.ts";
 
 export const ENTRY_PREFIX = "incidents/";
-/** The prefix of the incidents that partition 0 keeps for all partitions. */
+/** The prefix of the incidents that partition 0 keeps for all partitions. Growth depends on both prefixes. */
 export const MERGED_PREFIX = "merged-incidents/";
 
 export type Acknowledgement = {

@@ -16,6 +16,7 @@ import { AUDIT_ROWS, placeOfTime } from "../../engine/audit-entry.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { askAll, askOwner, type Part } from "../partitions/gather.ts";
 
+/** Growth depends on the format of these keys. */
 const LINKS = "audit-links/";
 const LINK_ROWS = documentKey(LINKS);
 const END = "~";

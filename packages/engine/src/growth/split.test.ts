@@ -1,0 +1,136 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import {
+  encodeMessage,
+  formatInvocationId,
+  MessageType,
+  partitionKeyOf,
+  rawInvocationIdOf,
+} from "@holdfast/protocol";
+
+import { Partition } from "../apply.ts";
+import { evenLayout, partitionOfId, type Layout } from "../placement.ts";
+import type { LogRecord, RecordBody } from "../record.ts";
+import type { InvocationSource } from "../rows.ts";
+import { editObject } from "../rules/locks.ts";
+import { NEXT_RUN_PROMISE } from "../rules/next-run.ts";
+import { sendMessage } from "../rules/partition-outbox.ts";
+import { documentKey, Tables } from "../tables/tables.ts";
+import { bytesOf, service, workflow } from "../testing/handlers.ts";
+import { MemoryRows } from "../testing/memory-rows.ts";
+import { World } from "../testing/world.ts";
+import { growPartitions } from "./grow.ts";
+import { change } from "./settle.ts";
+import { allWrites } from "./settled-rows.ts";
+
+const IDS = Array.from({ length: 300 }, (_, index) => `call-${String(index).padStart(3, "0")}`);
+
+/** Returns the stores of `count` partitions with two services. `fill` changes their tables. */
+function storesOf(count: number, fill: (partition: Partition, number: number) => void): MemoryRows[] {
+  const records: LogRecord[] = [];
+  const services = [service("mail", ["send"]), workflow("order", [])];
+  void new World({ services, watcher: { applied: (record) => records.push(record) } });
+  return Array.from({ length: count }, (_, number) => {
+    const rows = new MemoryRows();
+    const partition = new Partition(new Tables(rows));
+    for (const record of records) partition.apply(record);
+    if (count > 1) partition.tables.partitions.setPlacement({ ...evenLayout(count), partition: number });
+    fill(partition, number);
+    rows.commit(allWrites(partition.tables));
+    return rows;
+  });
+}
+
+async function grow(old: readonly MemoryRows[], count: number): Promise<[Tables[], Layout]> {
+  const stores = Array.from({ length: count }, () => new MemoryRows());
+  const layout = await growPartitions(
+    evenLayout(old.length),
+    old.map((rows) => ({ rows, records: [] })),
+    stores.map((rows) => ({ rows, commit: async (writes) => rows.commit(writes) })),
+  );
+  return [stores.map((rows) => new Tables(rows)), layout];
+}
+
+function withDocuments(keys: readonly string[]): MemoryRows[] {
+  const documents = keys.map((key) => ({ key, text: key }));
+  return storesOf(1, (partition) => partition.apply({ at: 0, body: { kind: "keep-documents" }, documents }));
+}
+
+function textsOf(all: readonly Tables[], key: string): Array<string | undefined> {
+  return all.map(({ documents }) => documents.get(documentKey(key))?.text);
+}
+
+/** Each invocation is the callee of the previous one. */
+function chain(): MemoryRows[] {
+  return storesOf(1, (partition) => {
+    let source: InvocationSource = { kind: "ingress", id: "alice" };
+    for (const id of IDS) {
+      const body: RecordBody = {
+        kind: "invoke",
+        id,
+        target: { service: "mail", handler: "send", key: "", kind: "plain" },
+        input: encodeMessage({ type: MessageType.Input, headers: [], value: bytesOf("") }),
+        inputHash: 0,
+        idempotencyKey: undefined,
+        startAt: 2_000_000,
+        source,
+      };
+      assert.ok(partition.apply({ at: 0, body }).outcome.ok);
+      source = { kind: "invocation", id };
+    }
+  });
+}
+
+for (const key of ["stream-tokens/secret", "incident-cursors/failed-undos"])
+  test(`every new partition gets the document ${key}`, async () => {
+    const [all] = await grow(withDocuments([key]), 3);
+    assert.deepEqual(textsOf(all, key), [key, key, key]);
+  });
+
+test("the incidents of one partition become the incidents of the installation", async () => {
+  const [all] = await grow(withDocuments(["incidents/1"]), 2);
+  assert.deepEqual(textsOf(all, "incidents/1"), ["incidents/1", undefined]);
+  assert.deepEqual(textsOf(all, "merged-incidents/1"), ["incidents/1", undefined]);
+});
+
+test("the link of a bulk action follows its invocation", async () => {
+  const ids = ["a", "b", "c", "d", "e", "f"].map((key) =>
+    formatInvocationId(rawInvocationIdOf(partitionKeyOf(key), new Uint8Array(16))),
+  );
+  const [all, layout] = await grow(withDocuments(ids.map((id) => `audit-links/${id}/entry`)), 4);
+  const owners = ids.map((id) => partitionOfId(layout, id));
+  assert.ok(new Set(owners).size > 1);
+  assert.deepEqual(
+    ids.map((id) => textsOf(all, `audit-links/${id}/entry`).findIndex((text) => text !== undefined)),
+    owners,
+  );
+});
+
+test("every callee of a long chain keeps its principal and its caller's target", async () => {
+  const [all] = await grow(chain(), 2);
+  for (const id of IDS.slice(1)) {
+    const [{ extras }] = all.flatMap(({ invocations }) => invocations.get(id) ?? []);
+    assert.deepEqual(extras, { principal: "alice", caller: { service: "mail", key: "", handler: "send" } });
+  }
+});
+
+test("the new partitions accept events although the old outboxes were full", async () => {
+  const old = storesOf(2, ({ tables }) => (tables.events.editLog().isBusy = true));
+  const [all] = await grow(old, 4);
+  assert.ok(all.every(({ events }) => events.log.isBusy !== true));
+});
+
+test("growth is rejected while an event is on its way to a workflow whose ID is reserved", async () => {
+  const target = { service: "order", handler: "run", key: "k", kind: "run" } as const;
+  const old = storesOf(2, ({ tables }, number) =>
+    change(tables, (fold) => {
+      const bytes = bytesOf("1");
+      const event = { name: "placed", key: "k" };
+      const promise = { result: { kind: "value", value: bytes } as const, settledAt: 1, waiters: [] };
+      if (number === 0) editObject(tables, target).promises.set(NEXT_RUN_PROMISE, promise);
+      else sendMessage(fold, 0, { kind: "emit", event, bytes, starts: [{ id: "unreserved", target }] });
+    }),
+  );
+  await assert.rejects(grow(old, 4), { message: "A workflow is still being sent to partition 0" });
+});
