@@ -13,6 +13,7 @@ export {
   MemoryLog,
   MemoryStore,
   type PartitionLog,
+  rowSource,
   type RowWrite,
   StoreMemory,
 } from "@holdfast/storage";
@@ -78,3 +79,4 @@ export { Completions } from "./partition/completions.ts";
 export { IdSecret } from "./partition/id-secret.ts";
 export { changeRules, requireRule } from "./engine/limit-rule-changes.ts";
 export { evenLayout, partitionOfId, partitionOfPlace } from "@holdfast/engine";
+export type { MessageBatch, Progress } from "./partition/partition-links.ts";

@@ -2,7 +2,8 @@
 
 import { budgetOf, defaultFoldSettings } from "@holdfast/engine";
 
-import { Invariants } from "./invariants/invariants.ts";
+import { Invariants, type InvariantsOptions } from "./invariants/invariants.ts";
+import { PartitionedInvariants } from "./invariants/partitioned-invariants.ts";
 import { Markers } from "./markers.ts";
 import { VerbCoverage } from "./programs/coverage.ts";
 import { generateProgram } from "./programs/generate.ts";
@@ -51,6 +52,8 @@ export function planOf(seed: string): Plan {
   const scoped = withScopes(random.fork("scopes"), plan);
   const theme = themeOf(isCluster ? seed.slice(CLUSTER.length) : seed);
   const themed = theme?.plan(random.fork("theme"), scoped) ?? scoped;
+  if (isCluster && themed.tuning.partitions !== undefined)
+    throw new RangeError("The simulator cannot run several partitions on a shared log");
   return isCluster ? withServers(random.fork("servers"), themed) : themed;
 }
 
@@ -72,16 +75,19 @@ export async function runSeed(seed: string, plan: Plan = planOf(seed), traced = 
   const trace = new Trace(traced);
   const coverage = new VerbCoverage();
   let markers: Markers | undefined;
-  const invariants = new Invariants({
+  const options: InvariantsOptions = {
     impossible: impossibleIn(plan),
     accidents: ACCIDENTS,
     usesModel: budgetOf(plan.tuning.fold) >= defaultFoldSettings.sliceSize,
     hasStreams: plan.tuning.hasStreams === true,
     further: (fold) => {
       markers = new Markers(coverage, fold.tables);
-      return markers;
+      return [markers];
     },
-  });
+  };
+  const { partitions } = plan.tuning;
+  const invariants =
+    partitions === undefined ? new Invariants(options) : new PartitionedInvariants(options, partitions);
   const observers: Observer[] = [trace, invariants];
   const result = await run({
     seed,

@@ -4,6 +4,7 @@
  */
 
 import { checkTables, type Tables } from "@holdfast/engine";
+import type { Engine } from "@holdfast/server/internals";
 
 import type { RestFacts } from "./invariants/monitor.ts";
 import type { WorldEvent } from "./invariants/world-event.ts";
@@ -58,9 +59,9 @@ const RESUMES_MAX = 4;
 
 /** Receives every event in a world. If it throws, the run fails. */
 export interface Observer {
-  observe(event: WorldEvent, at: number): void;
-  /** Called when all faults have been removed and all work has completed. */
-  atRest(facts: RestFacts): void;
+  observe(event: WorldEvent, at: number, partition: number | undefined): void;
+  /** Called for each partition when all faults have been removed and all work has completed. */
+  atRest(facts: RestFacts, partition: number): void;
 }
 
 export type RunOptions = {
@@ -92,9 +93,9 @@ export async function run(options: RunOptions): Promise<RunResult> {
       ...programServices(host, version),
       ...(plan.tuning.hasStreams === true ? subscriberServices() : []),
     ],
-    observe: (event, at) => {
+    observe: (event, at, partition) => {
       requireNoCutOff(event, world.scheduler.now - healedAt);
-      for (const observer of observers) observer.observe(event, at);
+      for (const observer of observers) observer.observe(event, at, partition);
     },
     onVerb: options.onVerb,
     accountOf: options.accountOf,
@@ -141,7 +142,7 @@ async function settle(world: World, observers: readonly Observer[], plan: Plan):
   const resumes = new Map<string, number>();
   for (const lookMs of LOOKS_MS) {
     if (lookMs > UNBROKEN_LOOK_MS) {
-      requireNoStuckAttempt(world, attemptsMax);
+      for (const process of world.engines) requireNoStuckAttempt(process?.engine, attemptsMax);
       requireNoLostSession(world);
       // Reset idle connections, whose pings would otherwise dominate the cost of a simulated day.
       for (const link of ["handlers-1", "handlers-2"] as const) world.network.reset(addressOf(link));
@@ -153,10 +154,11 @@ async function settle(world: World, observers: readonly Observer[], plan: Plan):
     if (world.scheduler.events > EVENTS_TOTAL_MAX) return;
     if (end === "events")
       throw new Error(`INV-1: the limit of ${EVENTS_MAX} events was reached within ${lookMs} ms`);
-    const tables = world.engine?.engine?.tables;
-    if (tables === undefined) continue;
-    if (lookMs === MINUTE || tables.backlog.queues.length > 0) requireConsistentTables(tables);
-    const unfinished = unfinishedIn(tables);
+    const all = tablesOf(world);
+    if (all === undefined) continue;
+    for (const tables of all)
+      if (lookMs === MINUTE || tables.backlog.queues.length > 0) requireConsistentTables(tables);
+    const unfinished = unfinishedIn(all);
     // Cancel invocations that can never finish: those that always fail, and those whose journal is too full to accept a
     // signal.
     for (const id of [...unfinished.full, ...unfinished.broken]) world.clients.act(id, "cancel");
@@ -165,33 +167,42 @@ async function settle(world: World, observers: readonly Observer[], plan: Plan):
       resumes.set(id, count);
       world.clients.act(id, count > resumesMax ? "kill" : "resume");
     }
-    if (unfinished.count === 0 && world.clients.pending === 0 && world.engine?.isQuiet === true) {
+    if (unfinished.count === 0 && world.clients.pending === 0 && isQuiet(world)) {
       // Wait for retention to run. It runs periodically, on a clock that does not jump with the engine's clock.
       await world.scheduler.run(world.scheduler.now + RETENTION_LOOK_MS, EVENTS_MAX);
       if (world.failure !== undefined) return;
       requireNoLostSession(world);
       const facts = {
-        tables,
         now: world.wall.now(),
         timerSlackMs: MINUTE,
         retentionSlackMs: RETENTION_LOOK_MS,
       };
-      for (const observer of observers) observer.atRest(facts);
+      for (const [partition, tables] of all.entries())
+        for (const observer of observers) observer.atRest({ ...facts, tables }, partition);
       return;
     }
   }
-  const tables = world.engine?.engine?.tables;
-  const left = tables === undefined ? "the engine is not running" : describeUnfinished(tables);
+  const left = tablesOf(world)?.map(describeUnfinished).join("; ") ?? "an engine is not running";
   throw new Error(`INV-1: work has not finished months after all faults were removed: ${left}`);
+}
+
+/** Returns the tables of each partition, or undefined if an engine is not running. */
+function tablesOf({ engines }: World): Tables[] | undefined {
+  const all = engines.flatMap((process) => process?.engine?.tables ?? []);
+  return all.length === engines.length ? all : undefined;
+}
+
+function isQuiet({ engines }: World): boolean {
+  return engines.every((process) => process?.isQuiet === true);
 }
 
 /**
  * Checks that no attempt is stuck. Without faults, an attempt must make progress, suspend or be aborted within its timeouts.
  * Call this before any action that could unblock an attempt.
  */
-function requireNoStuckAttempt(world: World, attemptsMax: number): void {
-  const now = world.engine?.engine?.now() ?? 0;
-  const rows = [...(world.engine?.engine?.tables.invocations.all() ?? [])];
+function requireNoStuckAttempt(engine: Engine | undefined, attemptsMax: number): void {
+  const now = engine?.now() ?? 0;
+  const rows = [...(engine?.tables.invocations.all() ?? [])];
   // An attempt that is waiting for a slot may have to wait for several other attempts to finish.
   const running = rows.filter(([, { status }]) => status === "running").length;
   const stuckMs = STUCK_MS * Math.max(1, Math.ceil(running / attemptsMax));
@@ -216,9 +227,11 @@ function requireNoCutOff(event: WorldEvent, healedMs: number): void {
 
 /** Checks that the handler processes hold no attempts that are unknown to the engine. A killed attempt must not keep running. */
 function requireNoLostSession(world: World): void {
-  const engine = world.engine?.engine;
-  if (engine?.isQuiet !== true) return;
-  const { runningAttempts } = engine.health();
+  if (!isQuiet(world)) return;
+  const runningAttempts = world.engines.reduce(
+    (sum, each) => sum + (each?.engine?.health().runningAttempts ?? 0),
+    0,
+  );
   const processes = [...world.handlers(1), ...world.handlers(2)];
   const open = processes.reduce((sum, { sessionCount }) => sum + sessionCount, 0);
   if (open > runningAttempts)
@@ -234,6 +247,7 @@ function requireConsistentTables(tables: Tables): void {
 }
 
 type Unfinished = {
+  /** The number of in-flight invocations and of messages in outboxes. */
   readonly count: number;
   readonly paused: readonly string[];
   readonly full: readonly string[];
@@ -241,28 +255,34 @@ type Unfinished = {
   readonly broken: readonly string[];
 };
 
-function unfinishedIn(tables: Tables): Unfinished {
-  let count = 0;
+function unfinishedIn(all: readonly Tables[]): Unfinished {
+  let count = all.reduce((sum, tables) => sum + messagesIn(tables), 0);
   const paused: string[] = [];
   const full: string[] = [];
   const broken: string[] = [];
-  for (const [id, row] of tables.invocations.all()) {
-    if (row.status === "completed") continue;
-    count += 1;
-    if (row.journalLength >= tables.settings.journalEntriesMax && row.cancelledInAttempt === 0) full.push(id);
-    else if (
-      row.cancelledInAttempt === 0 &&
-      row.events.some(({ message }) => message.includes(ALWAYS_THROWN))
-    )
-      broken.push(id);
-    else if (row.status === "paused") paused.push(id);
-  }
+  for (const tables of all)
+    for (const [id, row] of tables.invocations.all()) {
+      if (row.status === "completed") continue;
+      count += 1;
+      if (row.journalLength >= tables.settings.journalEntriesMax && row.cancelledInAttempt === 0)
+        full.push(id);
+      else if (
+        row.cancelledInAttempt === 0 &&
+        row.events.some(({ message }) => message.includes(ALWAYS_THROWN))
+      )
+        broken.push(id);
+      else if (row.status === "paused") paused.push(id);
+    }
   return { count, paused, full, broken };
+}
+
+function messagesIn({ partitions }: Tables): number {
+  return partitions.others.reduce((sum, to) => sum + partitions.link(to).tail - partitions.link(to).head, 0);
 }
 
 function describeUnfinished(tables: Tables): string {
   const unfinished: string[] = [];
   for (const [id, row] of tables.invocations.all())
     if (row.status !== "completed") unfinished.push(`${id} ${row.status}: ${row.lastFailure?.message ?? ""}`);
-  return `${unfinished.length} invocations in flight: ${unfinished.slice(0, 5).join("; ")}`;
+  return `${messagesIn(tables)} messages and ${unfinished.length} invocations in flight: ${unfinished.slice(0, 5).join("; ")}`;
 }

@@ -25,6 +25,22 @@ describe("the simulator", () => {
     assert.notEqual((await runTrapped("twice-8")).traceHash, first.traceHash);
   });
 
+  it("runs several partitions, and produces an identical event sequence from the same seed", async () => {
+    const results = [];
+    for (const number of [7, 7]) results.push(await runTrapped(`partitions-mutants-${number}`));
+    for (const { failure, checks } of results) {
+      assert.equal(failure, undefined, failure?.message);
+      assert.ok((checks.get("PAR-2") ?? 0) > 0);
+    }
+    assert.equal(results[1]?.traceHash, results[0]?.traceHash);
+  });
+
+  it("adds partitions while work is in flight", async () => {
+    const { failure, checks } = await runTrapped("growth-mutants-1");
+    assert.equal(failure, undefined, failure?.message);
+    assert.ok((checks.get("PAR-7") ?? 0) > 0);
+  });
+
   it("shrinks a plan to the items that its failure needs", async () => {
     const plan = planOf("shrink");
     const [wanted] = plan.operations.filter(({ kind }) => kind === "submit");

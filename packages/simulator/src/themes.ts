@@ -8,6 +8,7 @@ import { ratesHistory } from "../../engine/src/testing/rates-history.ts";
 import { streamsHistory } from "../../engine/src/testing/streams-history.ts";
 import { scheduleHistories } from "./model/history-schedules.ts";
 import type { Random } from "./random.ts";
+import { withGrowth, withPartitions } from "./world/partitions/partition-plan.ts";
 import { withBacklog } from "./world/plan-backlog.ts";
 import { withCancels } from "./world/plan-cancels.ts";
 import { withRates } from "./world/plan-rates.ts";
@@ -30,6 +31,8 @@ export type Theme = {
 export const THEMES: Readonly<Record<string, Theme>> = {
   backlog: { plan: withBacklog },
   cancels: { plan: withCancels },
+  growth: { plan: withGrowth },
+  partitions: { plan: withPartitions },
   since: { plan: withSince },
   rates: { plan: withRates, history: ratesHistory },
   slices: { plan: withSlices },

@@ -25,9 +25,9 @@ export class Trace implements Observer {
     return (this.#hash >>> 0).toString(16).padStart(8, "0");
   }
 
-  observe(event: WorldEvent, at: number): void {
+  observe(event: WorldEvent, at: number, partition: number | undefined): void {
     this.#count += 1;
-    const line = `${at} ${event.kind} ${factsOf(event)}`;
+    const line = `${at} ${partition === undefined ? "" : `partition ${partition} `}${event.kind} ${factsOf(event)}`;
     for (let index = 0; index < line.length; index++)
       this.#hash = Math.imul(this.#hash ^ line.charCodeAt(index), FNV_PRIME);
     for (const body of bodiesOf(event)) this.#hash = crc32(body, this.#hash >>> 0);
@@ -73,6 +73,12 @@ function factsOf(event: WorldEvent): string {
     case "reader-received":
     case "reader-rejected":
       return JSON.stringify({ ...event, kind: undefined });
+    case "messages-sent":
+    case "messages-resumed":
+    case "messages-acknowledged":
+      return `up to ${event.last} on the link with partition ${event.other}`;
+    case "grown":
+      return `to ${event.layout.count} partitions at position ${event.position}`;
     case "divided":
       return "";
     case "client-sent":

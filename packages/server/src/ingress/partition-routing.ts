@@ -60,7 +60,7 @@ export function forwardTo(
   const forward = partition === undefined ? undefined : context.settings.partitions?.[partition];
   if (forward === undefined) return false;
   const forwarded: Forwarded = {
-    requestId: known?.requestId ?? newRequestId(),
+    requestId: known?.requestId ?? req.forwarded?.requestId ?? newRequestId(),
     client: req.socket.remoteAddress,
     isRepeated: false,
     ...req.forwarded,

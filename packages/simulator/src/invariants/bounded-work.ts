@@ -33,6 +33,7 @@ export class BoundedWorkMonitor implements Monitor {
 function itemsIn(body: RecordBody): number {
   switch (body.kind) {
     case "attempt-messages":
+    case "receive":
       return body.messages.length;
     case "timers-fired":
       return body.keys.length;

@@ -12,6 +12,7 @@ import {
   type LogRecord,
   type Outcome,
   type RecordBody,
+  type RowSource,
 } from "@holdfast/engine";
 import type { Invocation, InvocationSource, JournalEntry, SessionMessage, Target } from "@holdfast/engine";
 import {
@@ -59,6 +60,7 @@ export type Step = {
   readonly isLive: boolean;
 };
 
+const MOVED = { result: { kind: "void" }, completedAt: 0 } as const;
 const TAKING_ID: ReadonlySet<number> = new Set([
   MessageType.Call,
   MessageType.OneWayCall,
@@ -74,16 +76,54 @@ const NAMING: ReadonlySet<number> = new Set([
 export class DurableFold {
   /** The invocations that the current record created. The same record might also complete and remove them. */
   readonly #born = new Map<string, Readonly<Invocation>>();
-  readonly #partition = new Partition(new Tables(new MemoryRows()), {
-    created: (row) => this.#born.set(row.id, row),
-    entering() {},
-    stepSucceeded() {},
-    removed() {},
-  });
+  #partition = this.#open(new MemoryRows());
   readonly #accounts = new Map<string, Account>();
 
   get tables(): Tables {
     return this.#partition.tables;
+  }
+
+  #open(rows: RowSource): Partition {
+    return new Partition(new Tables(rows), {
+      created: (row) => this.#born.set(row.id, row),
+      entering() {},
+      stepSucceeded() {},
+      removed() {},
+    });
+  }
+
+  /** Continues with the rows that a growth has produced. Returns their changes as the step of an empty record. */
+  adopt(rows: RowSource, position: number): Step {
+    this.#partition = this.#open(rows);
+    const { invocations, meta } = this.tables;
+    const created: Account[] = [];
+    const removed: Account[] = [];
+    const appended: Array<{ readonly account: Account; readonly entry: JournalEntry }> = [];
+    for (const id of new Set([...this.#accounts.keys(), ...[...invocations.all()].map(([each]) => each)])) {
+      const account = this.#follow(id, created, removed);
+      if (account !== undefined) this.#readJournal(account, appended);
+    }
+    const effects: Effect[] = [];
+    for (const account of this.#accounts.values()) {
+      // The monitors of another partition follow an invocation that has moved there.
+      const { result, completedAt } = invocations.get(account.id) ?? MOVED;
+      if (account.outcome !== undefined || result === undefined) continue;
+      account.outcome = { result, position, at: completedAt };
+      effects.push({ kind: "completed", id: account.id, result });
+    }
+    const record = { at: meta.now, body: { kind: "keep-documents" } } as const;
+    return {
+      killed: [],
+      position,
+      record,
+      outcome: { ok: true },
+      effects,
+      rowAccesses: 0,
+      created,
+      removed,
+      appended,
+      isLive: false,
+    };
   }
 
   account(id: string): Account | undefined {
@@ -102,9 +142,11 @@ export class DurableFold {
     const accessesBefore = this.tables.touched;
     const { outcome, effects } = this.#partition.apply(record);
     const rowAccesses = this.tables.touched - accessesBefore;
-    // The record does not name the subscribers that it starts. They come first, in the order of their creation.
-    const subscribers = [...this.#born].flatMap(([id, { source }]) => (source.kind === "event" ? [id] : []));
-    const touched = [...new Set([...subscribers, ...before, ...namedAfter(record, outcome, effects)])];
+    // The record does not name the invocations that an event or a message starts. They come first, in the order of their creation.
+    const unnamed = [...this.#born].flatMap(([id, { source }]) =>
+      source.kind === "event" || record.body.kind === "receive" ? [id] : [],
+    );
+    const touched = [...new Set([...unnamed, ...before, ...namedAfter(record, outcome, effects)])];
     const created: Account[] = [];
     const removed: Account[] = [];
     const appended: Array<{ readonly account: Account; readonly entry: JournalEntry }> = [];
@@ -128,6 +170,9 @@ export class DurableFold {
 
   /** Returns the ids of the affected invocations that can be determined only before the record is applied. */
   #namedBefore({ body }: LogRecord): string[] {
+    // A message can affect any invocation.
+    if (body.kind === "receive")
+      return [...this.#accounts.values()].flatMap(({ id, isRemoved }) => (isRemoved ? [] : [id]));
     if (body.kind === "timers-fired") {
       const ids = body.keys.map((key) => this.tables.timers.get(key)?.id);
       const tasks = [...this.tables.tasks.all()].flatMap(([, page]) => page.tasks);
@@ -244,9 +289,10 @@ export class DurableFold {
   ): void {
     const row = this.tables.invocations.get(account.id);
     if (row === undefined || row.journalLength <= account.entries.length) return;
-    // These tables are never checkpointed, so the whole journal is in the row.
-    for (let place = account.entries.length; place < row.tail.length; place++) {
-      const entry = row.tail[place] as JournalEntry;
+    // These tables are never checkpointed, so the whole journal is in the row, unless the row comes from a growth.
+    const journal = row.chunks.length === 0 ? row.tail : this.tables.journal(row);
+    for (let place = account.entries.length; place < journal.length; place++) {
+      const entry = journal[place] as JournalEntry;
       account.entries.push(entry);
       appended.push({ account, entry });
     }

@@ -6,6 +6,8 @@
  * cannot see: the log, what the engine sends, what handlers and clients observe, and that all work eventually finishes.
  */
 
+import type { RowSource } from "@holdfast/engine";
+
 import { ModelMonitor } from "../model/model-monitor.ts";
 import { ActMonitor } from "./acts.ts";
 import { AgreementMonitor } from "./agreement.ts";
@@ -18,7 +20,7 @@ import { ExecutionMonitor } from "./executions.ts";
 import { KillMonitor } from "./kills.ts";
 import { ListMonitor } from "./lists.ts";
 import { LogMonitor } from "./log.ts";
-import { Tally, type Monitor, type RestFacts } from "./monitor.ts";
+import { Tally, type Judge, type Monitor, type RestFacts } from "./monitor.ts";
 import { OperatorMonitor } from "./operators.ts";
 import { OutcomeMonitor } from "./outcomes.ts";
 import { OutsideMonitor } from "./outside.ts";
@@ -40,8 +42,8 @@ export type InvariantsOptions = {
   readonly usesModel: boolean;
   /** True if the run uses streams, lists and events. */
   readonly hasStreams: boolean;
-  /** Creates an additional monitor that sees the same events. */
-  readonly further: (fold: DurableFold) => Monitor;
+  /** Creates additional monitors that see the same events. */
+  readonly further: (fold: DurableFold, judge: Judge) => readonly Monitor[];
 };
 
 export class Invariants {
@@ -82,7 +84,7 @@ export class Invariants {
         ? [new StreamMonitor(judge, this.#fold), new EventMonitor(judge, this.#fold), new ListMonitor(judge)]
         : []),
       ...(usesModel ? [new ModelMonitor(judge, this.#fold.tables)] : []),
-      further(this.#fold),
+      ...further(this.#fold, judge),
     ];
     for (const { ids } of [this.#log, ...this.#monitors]) this.#tally.add(ids);
   }
@@ -95,6 +97,12 @@ export class Invariants {
   /** Returns the newest invocation with this id in the durable log. */
   account(id: string): Account | undefined {
     return this.#fold.account(id);
+  }
+
+  /** Continues with the rows of a new partition. */
+  adopt(rows: RowSource, position: number): void {
+    const step = this.#fold.adopt(rows, position);
+    for (const monitor of this.#monitors) monitor.follow?.(step);
   }
 
   /** Checks an event. `at` is the engine's time in epoch milliseconds. Throws an `InvariantViolation`. */

@@ -30,6 +30,14 @@ export class LogShadow {
   /** The highest position that was appended in this incarnation or found by its recovery. */
   tail = 0;
 
+  /** Continues with a new log whose first batch follows `position`. */
+  replace(position: number): void {
+    for (const known of [this.#batches, this.#lost, this.#acknowledging]) known.clear();
+    this.#taken = position;
+    this.tail = position;
+    this.life = 0;
+  }
+
   at(position: number): ShadowBatch | undefined {
     return this.#batches.get(position);
   }

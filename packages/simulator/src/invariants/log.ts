@@ -36,6 +36,11 @@ export class LogMonitor implements Monitor {
       case "trimmed":
         this.#trim(event);
         return;
+      case "grown":
+        this.shadow.replace(event.position);
+        this.#checkpointed = event.position;
+        this.#appending = 0;
+        return;
       default:
     }
   }

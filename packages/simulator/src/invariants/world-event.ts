@@ -4,7 +4,7 @@
  * what the product did, not what it reports.
  */
 
-import type { JournalEntry, LogRecord, Tables } from "@holdfast/engine";
+import type { JournalEntry, Layout, LogRecord, RowSource, Tables } from "@holdfast/engine";
 import type { SdkMessage, StreamEvent } from "@holdfast/protocol";
 
 import type { Seen, StepExecution } from "../programs/host.ts";
@@ -130,6 +130,22 @@ export type WorldEvent =
       readonly reader: number;
       readonly stream: string;
       readonly code: string;
+    }
+  /**
+   * A partition sent its messages up to the number `last`, started a connection after that message, or acknowledged the other
+   * partition's messages up to that number.
+   */
+  | {
+      readonly kind: "messages-sent" | "messages-resumed" | "messages-acknowledged";
+      readonly other: number;
+      readonly last: number;
+    }
+  /** All partitions were replaced. `rows` has the store of each new partition, whose log continues after `position`. */
+  | {
+      readonly kind: "grown";
+      readonly layout: Layout;
+      readonly position: number;
+      readonly rows: readonly RowSource[];
     }
   /** A handler process has closed its endpoint. */
   | { readonly kind: "handlers-stopping"; readonly process: number }

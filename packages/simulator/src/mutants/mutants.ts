@@ -7,6 +7,7 @@ import { cancelMutants } from "./mutants-cancels.ts";
 import { clusterMutants } from "./mutants-cluster.ts";
 import { foldMutants } from "./mutants-fold.ts";
 import { logMutants } from "./mutants-log.ts";
+import { PARTITION_MUTANTS } from "./mutants-partitions.ts";
 import { rateMutants } from "./mutants-rates.ts";
 import { scheduleMutants } from "./mutants-schedules.ts";
 import { sdkMutants } from "./mutants-sdk.ts";
@@ -27,4 +28,5 @@ export const mutants: readonly Mutant[] = [
   ...TREE_MUTANTS,
   ...backlogMutants,
   ...STREAM_MUTANTS,
+  ...PARTITION_MUTANTS,
 ];

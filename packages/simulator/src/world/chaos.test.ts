@@ -19,14 +19,15 @@ function quietWorld() {
     observe: () => {},
     onVerb: () => {},
   });
-  world.disk.makeDirectory(DIRECTORY);
+  world.host().disk.makeDirectory(DIRECTORY);
   const chaos = new Chaos(world, random.fork("faults"));
   let faults = 0;
   const strike = (body: FaultBody): void => chaos.strike({ id: faults++, at: 0, ...body });
   return { world, chaos, strike };
 }
 
-function fill({ disk }: World): void {
+function fill(world: World): void {
+  const { disk } = world.host();
   const file = disk.open(`${DIRECTORY}/${disk.operations}`, "create");
   file.pwrite(new Uint8Array(10_000), 0);
   file.pwrite(new Uint8Array(10_000), 10_000);
@@ -38,7 +39,7 @@ describe("the faults of a plan", () => {
     strike({ kind: "sync-fails", after: 2, leaves: "what was there", downMs: 1 });
     strike({ kind: "disk-full", ms: 100 });
     strike({ kind: "commits-fail", ms: 100 });
-    const file = world.disk.open(`${DIRECTORY}/synced`, "create");
+    const file = world.host().disk.open(`${DIRECTORY}/synced`, "create");
     file.datasync();
     assert.deepEqual([...chaos.struck], []);
     assert.throws(() => file.datasync(), { code: "EIO" });

@@ -2,6 +2,8 @@
 
 import { type InjectedFault } from "../../../storage/src/log/testing/fault-disk.ts";
 import type { Random } from "../random.ts";
+import type { EngineHost } from "./engine-host.ts";
+import { grow } from "./partitions/growth.ts";
 import type { Fault } from "./plan.ts";
 import type { World } from "./world.ts";
 
@@ -50,7 +52,8 @@ export class Chaos {
   /** The number of faults that actually affected something, by kind. */
   get struck(): ReadonlyMap<string, number> {
     const struck = new Map(this.#struck);
-    for (const [injected, kind] of PREPARED) add(struck, kind, this.#world.disk.injected.get(injected) ?? 0);
+    for (const { disk } of this.#world.hosts)
+      for (const [injected, kind] of PREPARED) add(struck, kind, disk.injected.get(injected) ?? 0);
     for (const fault of this.#lasting) if (hasStruck(fault)) add(struck, fault.kind, 1);
     return struck;
   }
@@ -64,13 +67,16 @@ export class Chaos {
   /** Injects a fault. Returns true if it took effect immediately. */
   #carryOut(fault: Fault): boolean {
     const world = this.#world;
+    // Before a growth, fewer partitions exist.
+    const partition = (fault.partition ?? 0) % world.hosts.length;
+    const host = world.host(partition);
     switch (fault.kind) {
       case "engine-crash":
-        return this.#crash(fault);
+        return this.#crash(host, fault);
       case "engine-freeze":
-        return this.#freeze(world.engine?.lifetime, fault.ms);
+        return this.#freeze(world.engines[partition]?.lifetime, fault.ms);
       case "engine-stop":
-        return world.stopEngine(fault.downMs);
+        return host.stopEngine(fault.downMs);
       case "handlers-stop":
         return world.stopHandlers(fault.version, fault.downMs);
       case "handlers-crash":
@@ -87,22 +93,22 @@ export class Chaos {
         world.network.slowDown(fault.factor);
         return this.#last(fault, () => world.network.slowed);
       case "disk-full":
-        world.disk.setCapacity(world.disk.usedBytes() + this.#random.below(2_000));
-        return this.#last(fault, () => world.disk.injected.get("full") ?? 0);
+        host.disk.setCapacity(host.disk.usedBytes() + this.#random.below(2_000));
+        return this.#last(fault, () => host.disk.injected.get("full") ?? 0);
       case "disk-slow":
         world.slowness = fault.factor;
         return this.#last(fault, () => world.slowed);
       case "sync-fails":
-        world.disk.failSync(fault.after, fault.leaves);
-        world.downMs = fault.downMs;
+        host.disk.failSync(fault.after, fault.leaves);
+        host.downMs = fault.downMs;
         return false;
       case "open-fails":
-        world.disk.failOpen(fault.after);
-        world.downMs = fault.downMs;
+        host.disk.failOpen(fault.after);
+        host.downMs = fault.downMs;
         return false;
       case "read-fails":
-        world.disk.failRead(fault.after);
-        world.downMs = fault.downMs;
+        host.disk.failRead(fault.after);
+        host.downMs = fault.downMs;
         return false;
       case "commits-fail":
         world.commitsFail = true;
@@ -111,24 +117,32 @@ export class Chaos {
         world.wall.jump(fault.ms);
         return true;
       case "rot":
-        return world.rot(fault.where, fault.what);
+        return host.rot(fault.where, fault.what);
+      case "grow":
+        grow(world).then(
+          (hasGrown) => add(this.#struck, fault.kind, Number(hasGrown)),
+          (error: unknown) => world.fail(error),
+        );
+        return false;
+      case "link-stall":
+      case "link-break":
+        return world.partitions?.strike(fault, partition) === true;
       default:
         return world.cluster?.strike(fault) === true;
     }
   }
 
-  #crash(fault: Fault & { readonly kind: "engine-crash" }): boolean {
-    const world = this.#world;
-    world.crashHow = fault.how;
-    world.downMs = fault.downMs;
+  #crash(host: EngineHost, fault: Fault & { readonly kind: "engine-crash" }): boolean {
+    host.crashHow = fault.how;
+    host.downMs = fault.downMs;
     if (fault.afterOperations === 0) {
-      if (world.engine === undefined) return false;
-      world.crashEngine(fault.how, fault.downMs);
+      if (host.process === undefined) return false;
+      host.crashEngine(fault.how, fault.downMs);
       return true;
     }
     // To crash in the middle of a write or sync, let the simulated disk trigger the crash after a number of operations. If
     // the engine is currently down, the crash happens during its next startup.
-    world.disk.stopAfter(fault.afterOperations);
+    host.disk.stopAfter(fault.afterOperations);
     return false;
   }
 
@@ -166,7 +180,7 @@ export class Chaos {
 
   #undo(kind: Fault["kind"]): void {
     const world = this.#world;
-    if (kind === "disk-full") world.disk.setCapacity(Number.POSITIVE_INFINITY);
+    if (kind === "disk-full") for (const { disk } of world.hosts) disk.setCapacity(Number.POSITIVE_INFINITY);
     if (kind === "disk-slow") world.slowness = 1;
     if (kind === "net-slow") world.network.slowDown(1);
     if (kind === "commits-fail") world.commitsFail = false;
@@ -182,11 +196,14 @@ export class Chaos {
     for (const fault of this.#lasting) this.#end(fault);
     for (const kind of ["disk-full", "disk-slow", "commits-fail"] as const) this.#undo(kind);
     world.network.heal();
-    world.disk.failSync(0);
-    world.disk.failOpen(0);
-    world.disk.failRead(0);
-    world.disk.stopAfter(Number.POSITIVE_INFINITY);
-    world.engine?.lifetime.thaw();
+    for (const { disk } of world.hosts) {
+      disk.failSync(0);
+      disk.failOpen(0);
+      disk.failRead(0);
+      disk.stopAfter(Number.POSITIVE_INFINITY);
+    }
+    for (const process of world.engines) process?.lifetime.thaw();
+    world.partitions?.heal();
     world.cluster?.heal();
     for (const version of [1, 2] as const)
       for (const { lifetime } of world.handlers(version)) lifetime.thaw();

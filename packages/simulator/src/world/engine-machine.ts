@@ -6,6 +6,7 @@ import type { StoreMemory } from "@holdfast/server/internals";
 import { type FaultDisk } from "../../../storage/src/log/testing/fault-disk.ts";
 import type { Random } from "../random.ts";
 import type { Network } from "./network.ts";
+import type { PartitionMember } from "./partitions/partition-network.ts";
 import type { WallClock } from "./process-clock.ts";
 import type { Scheduler } from "./scheduler.ts";
 import type { Tuning } from "./tuning.ts";
@@ -13,11 +14,13 @@ import type { Tuning } from "./tuning.ts";
 export type EngineMachine = {
   readonly scheduler: Scheduler;
   readonly network: Network;
-  readonly wall: WallClock;
+  readonly wall: Pick<WallClock, "now">;
   readonly disk: FaultDisk;
   readonly storeMemory: StoreMemory;
   readonly random: Random;
   readonly tuning: Tuning;
+  /** Set if the engine is one partition of several. */
+  readonly partition: PartitionMember | undefined;
   /** Functions that return the duration of the next operation. */
   readonly latency: { readonly diskMs: () => number; readonly commitMs: () => number };
   /** Returns true if the store's next commit should fail with a full disk. */

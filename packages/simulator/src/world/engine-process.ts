@@ -116,6 +116,7 @@ export class EngineProcess {
       ),
       log,
       drainMs: DRAIN_MS,
+      placement: this.#machine.partition?.placement,
       store: this.#observedStore(store),
       onRecovered: (tables) => {
         this.#tables = tables;
@@ -155,9 +156,10 @@ export class EngineProcess {
   }
 
   #listen(engine: Engine): void {
-    const { network } = this.#machine;
+    const { network, partition } = this.#machine;
     const serve = (handle: HttpHandler) => (socket: SimSocket) => this.#surroundings.serve(socket, handle);
-    const { ingress, admin } = this.#surroundings.handlersOf(engine);
+    const own = this.#surroundings.handlersOf(engine, partition?.forwarders);
+    const { ingress, admin } = partition?.join({ engine, lifetime: this.lifetime, ...own }) ?? own;
     network.listen(INGRESS, this.lifetime, serve(ingress));
     network.listen(ADMIN, this.lifetime, serve(admin));
   }

@@ -110,10 +110,13 @@ export class EngineSurroundings {
     });
   }
 
-  handlersOf(engine: Engine): { readonly ingress: HttpHandler; readonly admin: HttpHandler } {
+  handlersOf(
+    engine: Engine,
+    partitions?: readonly HttpHandler[],
+  ): { readonly ingress: HttpHandler; readonly admin: HttpHandler } {
     const { defect } = this.#options;
     return {
-      ingress: createIngress(engine, this.#http.ingress, defect),
+      ingress: createIngress(engine, { ...this.#http.ingress, partitions }, defect),
       admin: createAdmin(engine, this.#http.admin, defect),
     };
   }

@@ -9,6 +9,7 @@ import { FRESH_KEY, PROMISE_NAMES, THING_KEYS, type Program, type Target } from 
 import type { ServicesVersion } from "../programs/services.ts";
 import type { Random } from "../random.ts";
 import type { ClusterFault } from "./cluster/cluster-fault.ts";
+import type { LinkFault } from "./partitions/link-connection.ts";
 import { drawActions, DRAWN_ACTIONS } from "./plan-actions.ts";
 import { drawAgain } from "./plan-again.ts";
 import type { EmitOperation, ReadOperation } from "./stream-clients.ts";
@@ -74,9 +75,10 @@ export type OperationBody =
  */
 export type ActionHow = "from the failed step" | "with another result" | "on the latest deployment";
 
-export type Fault = { readonly id: number; readonly at: number } & FaultBody;
+/** `partition` selects the engine, the disk or the incoming links that the fault affects. It defaults to 0. */
+export type Fault = { readonly id: number; readonly at: number; readonly partition?: number } & FaultBody;
 
-export type FaultBody = EngineFault | ClusterFault;
+export type FaultBody = EngineFault | ClusterFault | LinkFault | { readonly kind: "grow" };
 
 type EngineFault =
   /** The engine's process crashes after `afterOperations` more disk operations. */

@@ -42,6 +42,20 @@ export type Tuning = {
   readonly cutChance: number;
   /** If set, several servers share a log. By default, a single server has its own log. */
   readonly cluster?: ClusterTuning;
+  /** If set, several partitions run, each with its own log. */
+  readonly partitions?: PartitionTuning;
+};
+
+export type PartitionTuning = {
+  /** The clock offset of each partition. */
+  readonly aheadMs: readonly number[];
+  /** The number of partitions before a `grow` fault. By default, all partitions exist from the start. */
+  readonly initial?: number;
+  readonly pinned: readonly string[];
+  /** The maximum delay of a batch of messages or of an acknowledgement. */
+  readonly linkMs: number;
+  /** True if no operator or limit interferes with the programs, so that their outcomes can be predicted. */
+  readonly isPredictable: boolean;
 };
 
 export type ClusterTuning = {

@@ -1,0 +1,208 @@
+/**
+ * Follows each request of a handler to another partition, from its command to its result.
+ *
+ * - PAR-3: A request gets one reply. Its caller learns the callee's ID only from that reply, and gets the outcome of that callee.
+ *   The calls that one partition sends to an object start in the order in which they were sent.
+ * - PAR-4: A cancellation or kill of the caller reaches the callee.
+ */
+
+import { isCancel, type PartitionMessage } from "@holdfast/engine";
+import { MessageType, type NotificationResult, type Result } from "@holdfast/protocol";
+
+import { describeResult } from "../../../engine/src/testing/describe.ts";
+import { objectName } from "../object-name.ts";
+import type { Account, DurableFold, Step } from "./durable-fold.ts";
+import { notificationOf } from "./entries.ts";
+import type { Judge } from "./monitor.ts";
+
+/** One partition, as the monitors see it. */
+export type Side = { readonly partition: number; readonly fold: DurableFold; readonly judge: Judge };
+
+type Reply = Extract<PartitionMessage, { readonly kind: "reply" }>;
+
+type Request = {
+  readonly from: number;
+  readonly to: number;
+  readonly requester: Reply["requester"];
+  /** `earlier` is the number of outcomes that invocations with the callee's ID had before the record of the reply. */
+  reply?: Reply & { readonly earlier: number };
+  hasArrived: boolean;
+};
+
+/** `last` is the number of the last message that the sender needed for the stop. It is unknown until its slices have run. */
+type Stop = { readonly request: Request; readonly kind: "cancel" | "kill"; last?: number };
+
+type Traffic = {
+  readonly applied: readonly PartitionMessage[];
+  readonly sent: ReadonlyArray<{ readonly to: number; readonly message: PartitionMessage }>;
+};
+
+type LinkOf = (
+  from: number,
+  to: number,
+) => { readonly messages: readonly unknown[]; readonly applied: number };
+
+export class RemoteCalls {
+  readonly #linkOf: LinkOf;
+  readonly #requests = new Map<string, Request>();
+  /** The requests whose completions an invocation is waiting for, by completion ID. */
+  readonly #open = new Map<Account, Map<number, Request>>();
+  /** The outcomes of all invocations that have had an ID. */
+  readonly #outcomes = new Map<string, Result[]>();
+  readonly #stops = new Set<Stop>();
+  /** The calls that have yet to start, with their sender and object, and their position in the order of arrival. */
+  readonly #queued = new Map<Account, { readonly queue: string; readonly position: number }>();
+  readonly #started = new Map<string, number>();
+  #arrivals = 0;
+
+  constructor(linkOf: LinkOf) {
+    this.#linkOf = linkOf;
+  }
+
+  follow(side: Side, step: Step, { applied, sent }: Traffic): void {
+    for (const message of applied) {
+      const request = message.kind === "reply" ? this.#requests.get(keyOf(message.requester)) : undefined;
+      if (request !== undefined) request.hasArrived = true;
+    }
+    this.#checkReplies(side, { applied, sent });
+    this.#followJournals(side, step);
+    for (const { to, message } of sent) this.#noteRequest(side, to, message);
+    this.#followOutcomes(side, step);
+    this.#checkOrder(side, step, applied);
+    this.#checkStops(side);
+  }
+
+  #noteRequest({ partition: from, fold }: Side, to: number, message: PartitionMessage): void {
+    const requester = requesterOf(message);
+    const caller = requester === undefined ? undefined : fold.account(requester.id);
+    if (requester === undefined || caller === undefined) return;
+    const request: Request = { from, to, requester, hasArrived: false };
+    this.#requests.set(keyOf(requester), request);
+    const open = this.#open.get(caller) ?? new Map<number, Request>();
+    this.#open.set(caller, open.set(requester.completionId, request));
+    if (requester.resultId !== undefined) open.set(requester.resultId, request);
+  }
+
+  #checkReplies(side: Side, { applied, sent }: Traffic): void {
+    const asked = applied.flatMap((message) => requesterOf(message) ?? []).map(keyOf);
+    const replies = sent.flatMap(({ message }) => (message.kind === "reply" ? [message] : []));
+    const replied = replies.map(({ requester }) => keyOf(requester));
+    if (asked.length + replied.length === 0) return;
+    side.judge.holds(
+      "PAR-3",
+      asked.join() === replied.join(),
+      () => `the requests [${asked.join()}] got the replies [${replied.join()}]`,
+    );
+    for (const reply of replies) {
+      const request = this.#requests.get(keyOf(reply.requester));
+      if (request !== undefined)
+        request.reply = { ...reply, earlier: this.#outcomes.get(reply.id)?.length ?? 0 };
+    }
+  }
+
+  #followJournals(side: Side, { appended }: Step): void {
+    for (const { account, entry } of appended) {
+      const open = this.#open.get(account);
+      if (open === undefined) continue;
+      if (isCancel(entry)) this.#noteStop(account, "cancel");
+      const notification = notificationOf(entry);
+      if (notification === undefined || notification.type === MessageType.Signal) continue;
+      const { completionId, result } = notification;
+      const request = open.get(completionId);
+      if (request === undefined) continue;
+      open.delete(completionId);
+      side.judge.holds(
+        "PAR-3",
+        this.#isResultOf(request, result),
+        () =>
+          `completion ${completionId} of ${account.id} ${request.hasArrived ? `does not belong to ${request.reply?.id}` : "precedes the reply to its request"}`,
+      );
+    }
+  }
+
+  #isResultOf({ reply, hasArrived }: Request, result: NotificationResult): boolean {
+    if (reply === undefined || !hasArrived) return false;
+    if (result.kind === "invocation-id") return result.id === reply.id;
+    const possible =
+      reply.result === undefined ? (this.#outcomes.get(reply.id) ?? []).slice(reply.earlier) : [reply.result];
+    return possible.some((each) => describeResult(each) === describeResult(result as Result));
+  }
+
+  #followOutcomes({ fold }: Side, { record: { body }, effects }: Step): void {
+    for (const effect of effects) {
+      if (effect.kind !== "completed") continue;
+      const { id, result } = effect;
+      this.#outcomes.set(id, [...(this.#outcomes.get(id) ?? []), result]);
+      const account = fold.account(id);
+      if (account === undefined) continue;
+      // A handler can also fail with the error of a callee that was killed.
+      const isOwnResult = body.kind === "attempt-messages" && body.id === id;
+      if (!isOwnResult && result.kind === "failure" && result.failure.message === "killed")
+        this.#noteStop(account, "kill");
+      this.#open.delete(account);
+    }
+  }
+
+  #noteStop(caller: Account, kind: Stop["kind"]): void {
+    for (const [completionId, request] of this.#open.get(caller) ?? [])
+      if (completionId === request.requester.resultId) this.#stops.add({ request, kind });
+  }
+
+  /** A stop must have taken effect once the receiver has applied all messages that the sender's slices have produced. */
+  #checkStops(side: Side): void {
+    const { tables } = side.fold;
+    for (const stop of this.#stops) {
+      const { from, to, reply, requester } = stop.request;
+      const link = this.#linkOf(from, to);
+      if (side.partition === from && !tables.tasks.hasStops) stop.last ??= link.messages.length;
+      if (side.partition !== to || reply === undefined || link.applied < (stop.last ?? Infinity)) continue;
+      this.#stops.delete(stop);
+      const hasEnded =
+        reply.result !== undefined || (this.#outcomes.get(reply.id)?.length ?? 0) > reply.earlier;
+      side.judge.holds(
+        "PAR-4",
+        hasEnded || (stop.kind === "cancel" && tables.invocations.get(reply.id)?.cancelledInAttempt !== 0),
+        () => `the ${stop.kind} of ${requester.id} did not reach its callee ${reply.id}`,
+      );
+    }
+  }
+
+  #checkOrder(
+    side: Side,
+    { record: { body }, created, effects }: Step,
+    applied: readonly PartitionMessage[],
+  ): void {
+    for (const message of applied) {
+      if (body.kind !== "receive" || message.kind !== "invoke" || message.startAt !== 0) continue;
+      // Another message with the same idempotency key can have created the invocation.
+      const account =
+        message.idempotencyKey === undefined ? created.find(({ id }) => id === message.id) : undefined;
+      if (account?.target.kind !== "exclusive") continue;
+      this.#queued.set(account, {
+        queue: `${body.from} ${objectName(account.target)}`,
+        position: ++this.#arrivals,
+      });
+    }
+    for (const effect of effects) {
+      const account = effect.kind === "start-attempt" ? side.fold.account(effect.id) : undefined;
+      const queued = account === undefined ? undefined : this.#queued.get(account);
+      if (account === undefined || queued === undefined) continue;
+      this.#queued.delete(account);
+      const isInOrder = queued.position > (this.#started.get(queued.queue) ?? 0);
+      side.judge.holds(
+        "PAR-3",
+        isInOrder,
+        () => `${account.id} started after a later call of the same partition`,
+      );
+      this.#started.set(queued.queue, queued.position);
+    }
+  }
+}
+
+function requesterOf(message: PartitionMessage): Reply["requester"] | undefined {
+  return message.kind === "invoke" || message.kind === "lookup" ? message.requester : undefined;
+}
+
+function keyOf({ id, request }: Reply["requester"]): string {
+  return `${id}/${request}`;
+}

@@ -1,0 +1,97 @@
+/** Stops all partitions, divides their data with the product's `growPartitions`, and starts the new partitions. */
+
+import { crc32 } from "node:zlib";
+
+import { growPartitions, GrowthError, type NewPartition } from "@holdfast/engine/growth";
+import {
+  encodeSegmentHeader,
+  MemoryStore,
+  rowSource,
+  SEGMENT_HEADER_BYTES,
+  segmentFileName,
+  StoreMemory,
+  type RowWrite,
+} from "@holdfast/server/internals";
+
+import { RUN_FIRST } from "../../../../engine/src/growth/settle.ts";
+import { MemoryRows } from "../../../../engine/src/testing/memory-rows.ts";
+import { LOG_DIRECTORY, type EngineHost } from "../engine-host.ts";
+import type { World } from "../world.ts";
+import { layoutOf } from "./partition-network.ts";
+
+const NONCE_BYTES = 8;
+
+/** Returns false if the data cannot grow yet. No event runs in the meantime, because the stores commit in microtasks. */
+export async function grow(world: World): Promise<boolean> {
+  const {
+    hosts: old,
+    tuning: { partitions: tuning },
+  } = world;
+  if (tuning === undefined || !old.every(({ hasStarted }) => hasStarted)) return false;
+  const position = Math.max(...old.map(({ durablePosition }) => durablePosition)) + 1;
+  const sources = await Promise.all(
+    old.map(async (host) => {
+      const store = await MemoryStore.open({ memory: host.machine().storeMemory });
+      return { rows: rowSource(store), records: host.recordsAfter(store.appliedPosition()) };
+    }),
+  );
+  const targets = await Promise.all(tuning.aheadMs.map(() => newPartition(position)));
+  const layout = await growPartitions(layoutOf(tuning), sources, targets).catch((error: unknown) => {
+    if (error instanceof GrowthError && error.hint === RUN_FIRST) return undefined;
+    throw error;
+  });
+  if (layout === undefined) return false;
+  for (const host of old) host.retire();
+  world.emit({ kind: "grown", layout, position, rows: targets.map(({ copy }) => copy) });
+  world.createPartitions(layout, tuning);
+  for (const [partition, { memory }] of targets.entries()) begin(world.host(partition), memory);
+  return true;
+}
+
+/** `copy` keeps the rows unchanged for the invariants. */
+async function newPartition(
+  position: number,
+): Promise<NewPartition & { readonly memory: StoreMemory; readonly copy: MemoryRows }> {
+  const memory = new StoreMemory();
+  const store = await MemoryStore.open({ memory });
+  const copy = new MemoryRows();
+  return {
+    memory,
+    copy,
+    rows: rowSource(store),
+    commit: (writes) => {
+      const all = Array.from(writes, (write) => ({
+        ...write,
+        value: write.value && new Uint8Array(write.value),
+      }));
+      copy.commit(all);
+      return store.commit(all as RowWrite[], position);
+    },
+  };
+}
+
+/** Gives a host its store and an empty log that follows it, like `growDirectory`, and starts the engine. */
+function begin(host: EngineHost, memory: StoreMemory): void {
+  const { disk, storeMemory, random } = host.machine();
+  const durable = memory.appliedPosition;
+  Object.assign(storeMemory, memory);
+  const nonce = random.fork("first segment").bytes(NONCE_BYTES);
+  const header = {
+    sequence: 1,
+    previous: 0,
+    firstPosition: durable + 1,
+    epoch: 1,
+    durable,
+    capacity: SEGMENT_HEADER_BYTES,
+    nonce,
+    isReused: false,
+  };
+  disk.makeDirectory(LOG_DIRECTORY);
+  const file = disk.open(`${LOG_DIRECTORY}/${segmentFileName(header)}`, "create");
+  const bytes = encodeSegmentHeader(header, crc32);
+  for (let offset = 0; offset < bytes.length;) offset += file.pwrite(bytes.subarray(offset), offset);
+  file.datasync();
+  file.close();
+  disk.syncDirectory(LOG_DIRECTORY);
+  host.start();
+}
