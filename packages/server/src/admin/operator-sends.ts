@@ -28,7 +28,11 @@ export async function sendToHandler(exchange: AdminExchange): Promise<AdminAnswe
     body,
     contentType: req.headers["content-type"],
   };
-  if (forwardTo(ownerOf(engine.tables, send), exchange)) return undefined;
+  const owner = ownerOf(engine.tables, send);
+  if (owner !== undefined) {
+    await forwardTo(owner, exchange);
+    return undefined;
+  }
   const sent = await operatorSend(engine, settings, send);
   return { status: 202, body: sent, headers: [IngressHeader.invocationId, sent.invocationId] };
 }

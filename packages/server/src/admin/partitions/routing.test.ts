@@ -2,15 +2,22 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { it } from "node:test";
 
+import { HoldfastError } from "@holdfast/protocol";
 import { object } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { servePartitions } from "../../server/testing/partitions.ts";
 import { adminRoutes } from "../admin.ts";
+import { BLOCKER } from "../invocations/blocking-chain.ts";
 import { restateRoutes } from "../restate/routes.ts";
+import { partitionedAdmin } from "../testing/partitioned-admin.ts";
+import { PING } from "./gather.ts";
 import { routingOf } from "./route-table.ts";
 
-const box = object("box", { wait: async (ctx) => await ctx.awakeable().promise });
+const box = object("box", {
+  wait: async (ctx) => await ctx.awakeable().promise,
+  call: async (ctx, key: string) => await ctx.call(box.wait, key, null),
+});
 const pinned = object("pinned", { get: async (ctx) => await ctx.state.get("n") });
 
 it("classifies every route", () => {
@@ -57,4 +64,30 @@ it("forwards requests to the owner of an invocation, awakeable or key, as the sa
     assert.equal(await (await fetch(`${ingressUrls[0]}/pinned/${key}/get`, { method: "POST" })).json(), 7);
     assert.deepEqual((await admin("GET", `/services/pinned/state/${key}`)).entries, { n: 7 });
   }
+});
+
+it("fails a forwarded request if its owner stops responding", async (t) => {
+  const { adminUrl, request, get, send, counted, keyIn, servers } = await partitionedAdmin(t, [box]);
+  const id = await send(`/box/${keyIn(2)}/call`, keyIn(1));
+  await counted("reason=decision", 1);
+  const setResponsive = (isResponsive: boolean) =>
+    servers[2].engine.partitions.serve(PING, () => {
+      if (!isResponsive) throw new HoldfastError("partition-unavailable", { partition: 2 });
+    });
+
+  // The owner receives the request, and then waits for partition 1 indefinitely.
+  servers[1].engine.partitions.serve(BLOCKER, () => {
+    setResponsive(false);
+    return new Promise(() => {});
+  });
+  const pending = await (await request("GET", `${adminUrl}/invocations/${id}`)).json();
+  assert.deepEqual(
+    [pending.error, pending.message],
+    ["partition-unavailable", "Partition 2 did not respond"],
+  );
+
+  // A change is not sent to an owner that is already unresponsive.
+  assert.equal((await request("POST", `${adminUrl}/invocations/${id}/kill`, {})).status, 503);
+  setResponsive(true);
+  assert.equal((await get("/invocations/count?status=completed")).total, 0);
 });

@@ -1,27 +1,51 @@
 /** Forwards an admin request from partition 0 to the partition that owns its invocation or key. */
 
+import { setTimeout as wait } from "node:timers/promises";
+
 import { placeOf, type ObjectName } from "@holdfast/engine";
 import { HoldfastError, parseAwakeableId } from "@holdfast/protocol";
 
 import { param, type AdminExchange } from "../exchange.ts";
 import { resolveInvocationId } from "../invocations/invocation-lookup.ts";
+import { PING } from "./gather.ts";
 import { routingOf } from "./route-table.ts";
+
+/** The interval between checks that the owner of a pending request still responds, in ms. */
+const CHECK_MS = 500;
 
 /** Returns false if this partition must serve the request. */
 export async function forwardToOwner(operation: string, exchange: AdminExchange): Promise<boolean> {
-  return (
-    exchange.engine.tables.partitions.isCoordinator && forwardTo(await ownerOf(operation, exchange), exchange)
-  );
+  const owner = exchange.engine.tables.partitions.isCoordinator
+    ? await ownerOf(operation, exchange)
+    : undefined;
+  if (owner !== undefined) await forwardTo(owner, exchange);
+  return owner !== undefined;
 }
 
-/** The owner receives the original headers and the client's address, so it checks the role and writes the audit entry. */
-export function forwardTo(
-  partition: number | undefined,
-  { settings, req, res, body }: AdminExchange,
-): boolean {
-  const forward = partition === undefined ? undefined : settings.forwarders?.[partition];
-  forward?.(Object.assign(req, { body }), res);
-  return forward !== undefined;
+/**
+ * The owner receives the original headers and the client's address, so it checks the role and writes the audit entry. The
+ * request has no time limit, because a restart can take minutes. It fails if the owner stops responding.
+ */
+export async function forwardTo(
+  owner: number,
+  { engine, settings, req, res, body }: AdminExchange,
+): Promise<void> {
+  const { partitions } = engine;
+  const forward = settings.forwarders?.[owner];
+  if (partitions === undefined || forward === undefined)
+    throw new HoldfastError("partition-unavailable", { partition: owner });
+  const ping = (): Promise<undefined> => partitions.call<undefined, undefined>(owner, PING, undefined);
+  const isPending = (): boolean => !res.headersSent && !res.destroyed;
+  // Check first, because a frozen owner would apply the change when it resumes, long after the request has failed.
+  await ping();
+  forward(Object.assign(req, { body }), res);
+  for (;;) {
+    await wait(CHECK_MS, undefined, { ref: false });
+    if (!isPending()) return;
+    await ping().catch((error: unknown) => {
+      if (isPending()) throw error;
+    });
+  }
 }
 
 /** Returns undefined for this partition. A malformed ID or body also stays here, where its route rejects it. */
