@@ -8,7 +8,7 @@ import { handler, object, service, workflow } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { countInvocations } from "../admin/invocations/invocation-counts.ts";
-import { findPage, withReasons } from "../admin/invocations/invocation-search.ts";
+import { findRun, pageOf, withReasons } from "../admin/invocations/invocation-search.ts";
 import { waitContextOf } from "../admin/invocations/invocation-view.ts";
 import { createTestEngine, type TestEngine } from "../embedded/test-engine.ts";
 import { rowOf } from "../embedded/testing/semantics-harness.ts";
@@ -161,7 +161,7 @@ test("lists and counts by reason use the reports of running handlers, and stay t
     assert.deepEqual([rowOf(engine, held).status, rowOf(engine, asking).status], [status, status]);
     const found = async (reason: WaitReason): Promise<readonly string[]> => {
       const request = { filter: { reason: [reason] }, limit: 10 };
-      return (await findPage(engine.engine, request, (_, { id }) => [id])).items;
+      return pageOf([await findRun(engine.engine, request, (_, { id }) => [id])], request).items;
     };
     assert.deepEqual([await found("call"), (await found("key")).length], [[calling], 1]);
     // The call for key `b` is waiting too.

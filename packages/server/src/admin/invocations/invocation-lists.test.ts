@@ -10,7 +10,7 @@ import type { Json } from "@holdfast/testkit";
 
 import { DEPLOYMENT } from "../../ingress/testing/ingress-harness.ts";
 import { AdminHarness } from "../testing/admin-harness.ts";
-import { FILTER_NAMES, findPage } from "./invocation-search.ts";
+import { FILTER_NAMES, findRun } from "./invocation-search.ts";
 
 const hang = { service: "Greeter", handler: "hang" } as const;
 
@@ -286,7 +286,9 @@ describe("lists of invocations", () => {
     // Load one row near the end of the page, and enough others that reading the page exceeds the cache.
     for (const { id } of [...copies.slice(900, 901), ...copies.slice(1_500, 5_700)])
       engine.tables.invocations.get(id);
-    const ids = (await findPage(engine, { filter: {}, limit: 1_000 }, (_, { id }) => [id])).items;
+    const ids = (await findRun(engine, { filter: {}, limit: 1_000 }, (_, { id }) => [id])).rows.flatMap(
+      ({ items }) => items,
+    );
     assert.deepEqual([ids.length, new Set(ids).size], [1_000, 1_000]);
     await own.close();
   });

@@ -166,23 +166,6 @@ export async function withReasons(
     : filter;
 }
 
-/**
- * Returns a page of at most `limit` rows after `cursor`. A page may be short or empty and still have a next page. Use
- * `eachMatch` to get all matches.
- *
- * Records are applied during the search. An invocation's position in a time-based order never changes, so no invocation is
- * listed twice. An invocation that matches throughout is never missed, because memory is read first, and a row that leaves
- * memory in the meantime is in the store by then. When ordering by status, reason or deployment, an invocation can move to
- * another page between two requests.
- */
-export async function findPage<Item>(
-  engine: EngineAccess,
-  request: PageRequest,
-  show: Show<Item>,
-): Promise<Page<Item>> {
-  return pageOf([await findRun(engine, request, show)], request);
-}
-
 /** Merges the results of `findRun` in all partitions. */
 export function pageOf<Item>(
   runs: ReadonlyArray<Run<InvocationPlace, Item>>,
@@ -196,7 +179,15 @@ export function pageOf<Item>(
   );
 }
 
-/** Returns this partition's rows for a page. */
+/**
+ * Returns this partition's rows for a page: at most `limit` rows after `cursor`. A page may be short or empty and still have a
+ * next page. Use `eachMatch` to get all matches.
+ *
+ * Records are applied during the search. An invocation's position in a time-based order never changes, so no invocation is
+ * listed twice. An invocation that matches throughout is never missed, because memory is read first, and a row that leaves
+ * memory in the meantime is in the store by then. When ordering by status, reason or deployment, an invocation can move to
+ * another page between two requests.
+ */
 export async function findRun<Item>(
   engine: EngineAccess,
   request: PageRequest,
@@ -242,7 +233,7 @@ export type Match = { readonly id: string; readonly columns: InvocationColumns }
 
 /**
  * Yields every match once, in batches and in no particular order. It is used for bulk actions and counts. It reads the rows
- * in memory only once, whereas `findPage` reads them for each page. Invocations created during the scan are omitted.
+ * in memory only once, whereas `findRun` reads them for each page. Invocations created during the scan are omitted.
  */
 export async function* eachMatch(
   engine: EngineAccess,
