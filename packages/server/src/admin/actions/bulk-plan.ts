@@ -36,7 +36,10 @@ export type PlanOptions = {
   readonly pause: () => Promise<void> | undefined;
 };
 
-/** Returns the graph for `planBulk`. With several partitions, it is a copy of what the plan needs. */
+/**
+ * Returns the graph for `planBulk`. With several partitions, it is a copy of what the plan needs. With `needsNodes`, it has the
+ * nodes of `ids` for every action.
+ */
 export async function graphFor(
   ids: ReadonlySet<string>,
   {
@@ -45,10 +48,11 @@ export async function graphFor(
     includeCancelled,
     keepsSends,
   }: Pick<PlanOptions, "engine" | "action" | "includeCancelled" | "keepsSends">,
+  needsNodes = false,
 ): Promise<CallGraph> {
   if (engine.partitions === undefined) return localGraph(engine.tables);
   const isRestart = action === "restart";
-  const callers = isRestart || action === "cancel" || action === "kill";
+  const callers = needsNodes || isRestart || action === "cancel" || action === "kill";
   return await loadGraph(engine, ids, {
     callers,
     sends: isRestart && keepsSends,

@@ -27,6 +27,11 @@ import { alreadyOn, resumesPaused } from "./move.ts";
 /** The error codes of a server that is shutting down or has lost leadership. */
 export const ENDINGS: ReadonlySet<string> = new Set(["shutting-down", "outcome-unknown"]);
 
+/** Returns true if a partition has stopped or does not respond. Partition 0 then repeats the slice. */
+export function isInterruption({ code }: HoldfastError): boolean {
+  return ENDINGS.has(code) || code === "partition-unavailable";
+}
+
 export type Found = { readonly id: string; readonly status: string; readonly createdAt: number };
 
 export const BULK_MATCHES: Part<{ readonly filter: ReadFilter; readonly limit: number }, readonly Found[]> = {
@@ -89,7 +94,8 @@ async function runSteps(
         : perform(engine, id, request, entry));
       results.set(id, { ...before, ...result });
     } catch (error) {
-      if (!(error instanceof HoldfastError) || ENDINGS.has(error.code)) throw error;
+      // A restart also needs the partitions of its callees.
+      if (!(error instanceof HoldfastError) || isInterruption(error)) throw error;
       results.set(id, { ...before, error: { code: error.code, message: error.message } });
     }
   };

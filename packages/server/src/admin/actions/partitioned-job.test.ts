@@ -5,6 +5,9 @@ import { HoldfastError } from "@holdfast/protocol";
 import { object, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
+import { serveCalleeRestarts } from "../restart/perform-restart.ts";
+import { RESTART_CALLEE } from "../restart/remote-callees.ts";
+import { CHANGE } from "../restate/invocations.ts";
 import { partitionedAdmin } from "../testing/partitioned-admin.ts";
 import { BULK_STEPS } from "./bulk-steps.ts";
 
@@ -131,4 +134,42 @@ it("restarts a failed send together with its sender, and previews moves in every
   await counted("reason=decision", 3);
   const move = await bulk({ action: "move", deployment: "latest", filter: { handler: "wait" } });
   assert.deepEqual([move.done, move.failedCount, move.leftOutCount], [0, 0, 3]);
+});
+
+it("waits for the partition of a callee during a bulk restart", async (t) => {
+  const { send, counted, bulk, keyIn, servers } = await serve(t);
+  await send(`/box/${keyIn(1)}/fail`, keyIn(2));
+  await counted("result=failure", 2);
+  const { engine } = servers[2];
+  let interruptions = 0;
+  engine.partitions.serve(RESTART_CALLEE, () => {
+    interruptions += 1;
+    serveCalleeRestarts(engine);
+    throw new HoldfastError("partition-unavailable", { partition: 2 });
+  });
+  const { done, stopped } = await bulk({
+    action: "restart",
+    fromCommand: "failed",
+    filter: { key: keyIn(1) },
+  });
+  assert.deepEqual([interruptions, done, stopped], [1, 1, undefined]);
+  await counted("result=failure", 4);
+});
+
+it("sends a batch of Restate's API to its owner in one request, newest first", async (t) => {
+  const { post, send, keyIn, servers } = await serve(t);
+  const { engine } = servers[2];
+  const ids = [];
+  for (let count = 0; count < 3; count++) {
+    ids.push(await send(`/box/${keyIn(2)}/wait`));
+    const sentAt = engine.now();
+    await until(() => engine.now() > sentAt);
+  }
+  const requests = [];
+  engine.partitions.serve(CHANGE, (request) => {
+    requests.push(request.ids);
+    return new Map();
+  });
+  await post("/internal/invocations_batch_operations/pause", { invocation_ids: [ids[1], ids[2], ids[0]] });
+  assert.deepEqual(requests, [ids.toReversed()]);
 });

@@ -7,7 +7,7 @@ import type { ReadFilter } from "../invocations/invocation-search.ts";
 import { askAll, askOwner, byOwner, PATIENT, PING, RESPONSIVE } from "../partitions/gather.ts";
 import { compareTexts } from "../partitions/merge-runs.ts";
 import type { Job } from "./bulk-job.ts";
-import { BULK_MATCHES, BULK_STEPS, ENDINGS, type StepResult } from "./bulk-steps.ts";
+import { BULK_MATCHES, BULK_STEPS, ENDINGS, isInterruption, type StepResult } from "./bulk-steps.ts";
 
 const PREVIEWS = 200;
 const RETRY_MS = 500;
@@ -95,11 +95,7 @@ export class PartitionedJob {
       try {
         return await ask();
       } catch (error) {
-        if (
-          !(error instanceof HoldfastError) ||
-          !(ENDINGS.has(error.code) || error.code === "partition-unavailable")
-        )
-          throw error;
+        if (!(error instanceof HoldfastError) || !isInterruption(error)) throw error;
         if (order.dryRun || progress.stopped !== undefined)
           throw ENDINGS.has(error.code)
             ? new HoldfastError("partition-unavailable", {}, { message: "A partition has stopped" })

@@ -26,7 +26,7 @@ import { OBJECTS } from "../objects.ts";
 import { changeAction } from "../operator-actions.ts";
 import { exportQueryRows } from "../query-route.ts";
 import { serveCalleeRestarts } from "../restart/perform-restart.ts";
-import { CHANGE, changeOne } from "../restate/invocations.ts";
+import { CHANGE, changeTogether } from "../restate/invocations.ts";
 import { MATCHES } from "../search/search-route.ts";
 import { COUNTS } from "../server-counts.ts";
 import { ownHealth } from "../server-info.ts";
@@ -78,10 +78,10 @@ export function servePartition(scope: AdminScope & { readonly engine: EngineAcce
   partitions.serve(HEALTH, () => ownHealth(scope));
   partitions.serve(SAMPLES, () => ownSamples(scope));
   partitions.serve(AUDIT_ENTRIES, (query) => audit.listOwn(query));
-  partitions.serve(CHANGE, ({ operator, id, change, options }) => {
-    const audited = auditedEngine(engine, audit, operator, (entry) =>
+  partitions.serve(CHANGE, (request) => {
+    const audited = auditedEngine(engine, audit, request.operator, (entry) =>
       settings.onAction?.(changeAction(entry)),
     );
-    return changeOne(audited, id, change, options);
+    return changeTogether(audited, request);
   });
 }

@@ -11,6 +11,7 @@ import { pathNotFound } from "../../http/request-path.ts";
 import { graphFor, planBulk } from "../actions/bulk-plan.ts";
 import { param } from "../exchange.ts";
 import type { Operator } from "../operators.ts";
+import { byOwner, PATIENT, PING, RESPONSIVE } from "../partitions/gather.ts";
 import type { RestateAnswer, RestateExchange, RestateRoute } from "./exchange.ts";
 import {
   actionOf,
@@ -91,14 +92,14 @@ export async function changeMany(exchange: RestateExchange): Promise<RestateAnsw
 }
 
 type ChangeRequest = {
-  readonly id: string;
+  readonly ids: readonly string[];
   readonly change: Change;
   readonly options: ChangeOptions;
   readonly operator: Operator;
 };
 
-/** Runs `changeOne` in the partition of the invocation. */
-export const CHANGE: Procedure<ChangeRequest, Changed> = { name: "admin.change" };
+/** Runs `changeTogether` in the partition of the invocations. */
+export const CHANGE: Procedure<ChangeRequest, ReadonlyMap<string, Changed>> = { name: "admin.change" };
 
 async function changeAll(
   { engine, operator }: RestateExchange,
@@ -115,12 +116,18 @@ async function changeAll(
     includeCancelled: true,
     keepsSends: false,
   };
-  const graph = await graphFor(new Set(ids), rules);
+  const graph = await graphFor(new Set(ids), rules, true);
   const createdAt = (id: string): number => graph.node(id)?.createdAt ?? 0;
-  const changeAtOwner = (id: string): Promise<Changed> => {
-    const owner = engine.tables.partitions.remoteOwnerOf(id);
-    if (owner === undefined || engine.partitions === undefined) return changeOne(engine, id, change, options);
-    return engine.partitions.call(owner, CHANGE, { id, change, options, operator });
+  const changeAtOwner = async (own: readonly string[]): Promise<void> => {
+    const owner = engine.tables.partitions.remoteOwnerOf(own[0] ?? "");
+    const request = { ids: own, change, options, operator };
+    const { partitions } = engine;
+    const isLocal = owner === undefined || partitions === undefined;
+    if (!isLocal) await partitions.call<undefined, undefined>(owner, PING, undefined, RESPONSIVE);
+    const changed = await (isLocal
+      ? changeTogether(engine, request)
+      : partitions.call(owner, CHANGE, request, PATIENT));
+    for (const [id, result] of changed) results.set(id, result);
   };
   let looked = 0;
   const plan = await planBulk(new Set(ids.toSorted((a, b) => createdAt(a) - createdAt(b))), graph, {
@@ -138,7 +145,7 @@ async function changeAll(
   const changeEach = async (some: readonly string[]): Promise<void> => {
     for (let at = 0; at < some.length; at += size) {
       const slice = some.slice(at, at + size);
-      await Promise.all(slice.map(async (id) => results.set(id, await changeAtOwner(id))));
+      await Promise.all(byOwner(engine, slice).map(changeAtOwner));
       await nextTurn();
     }
   };
@@ -149,7 +156,17 @@ async function changeAll(
   return results;
 }
 
-export async function changeOne(
+/** Proposes the changes in order and in one tick, so that stopping a key's holder does not start the next invocation. */
+export async function changeTogether(
+  engine: EngineAccess,
+  { ids, change, options }: ChangeRequest,
+): Promise<ReadonlyMap<string, Changed>> {
+  return new Map(
+    await Promise.all(ids.map(async (id) => [id, await changeOne(engine, id, change, options)] as const)),
+  );
+}
+
+async function changeOne(
   engine: EngineAccess,
   id: string,
   change: Change,
