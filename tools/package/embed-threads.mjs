@@ -50,6 +50,18 @@ export function embedThreads(build, options, inputs = new Set()) {
     const text = outputFiles[0]?.text ?? "";
     // esbuild also warns about code that tree shaking later removes.
     const uses = warnings.filter(({ id }) => id !== "empty-import-meta" || text.includes("import_meta"));
-    return { text, warnings: uses };
+    // Each thread contains its own copy of shared code, so minify it. Stack traces keep the names of the functions.
+    const small = await build({
+      stdin: { contents: text },
+      minify: true,
+      keepNames: true,
+      lineLimit: 200,
+      format: "cjs",
+      platform: "node",
+      write: false,
+      logLevel: "silent",
+      ...(options.target === undefined ? {} : { target: options.target }),
+    });
+    return { text: small.outputFiles[0]?.text ?? "", warnings: uses };
   }
 }
