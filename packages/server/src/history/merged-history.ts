@@ -1,15 +1,18 @@
 /** Reads the history of all partitions. It merges their histograms, because percentiles cannot be merged. */
 
+import type { HistoryPoint } from "@holdfast/protocol";
+
 import type { Engine } from "../engine/engine.ts";
 import { partitionNumbers, runEverywhere, streamFrom, type Job } from "../engine/partition-jobs.ts";
 import { selectorOf, type HistoryQuery } from "./history-query.ts";
 import type { History, Reading } from "./history.ts";
 import { Interval, NO_BUCKETS, type StoredInterval } from "./interval.ts";
-import { SeriesReader } from "./series-reader.ts";
+import { SeriesReader, type Series } from "./series-reader.ts";
 import { gridOf, startOf, type Grid, type Period } from "./tiers.ts";
 
 /** The approximate number of values in one response of a partition. */
 const CHUNK_VALUES = 5_000;
+const DISK_USED = "disk-used";
 
 type Chunk = Array<readonly [at: number, interval: StoredInterval]>;
 /** See `History.liveFrom`. `backlogs` has the current value of each selected backlog series. */
@@ -64,28 +67,13 @@ export async function readEverywhere(
     now,
     period.storedOnly ? Infinity : Math.max(...statuses.map(({ liveFrom }) => liveFrom)),
   );
-  const chunks: Chunk[] = [];
-  const readFrom = async (partition: number): Promise<void> => {
+  const readFrom = async (partition: number): Promise<Chunk> => {
+    const chunks: Chunk[] = [];
     for await (const chunk of streamFrom(engine, partition, INTERVALS, { grid, query })) chunks.push(chunk);
+    return chunks.flat();
   };
-  await Promise.all(partitionNumbers(engine).map(readFrom));
-  const reader = new SeriesReader(grid.stepMs, (name) => name);
-  const steps = Map.groupBy(chunks.flat(), ([at]) => at);
-  for (const [at, parts] of [...steps].toSorted(([a], [b]) => a - b)) {
-    let isFirst = true;
-    for (const [, { series, buckets }] of parts) {
-      // Each partition measures its own directory, so the total is the sum of their means.
-      const values = series.map((value): (typeof series)[number] => {
-        const [name, count, sum] = value;
-        if (name[0] !== "disk-used") return value;
-        const samples = Number(isFirst);
-        isFirst = false;
-        return [name, samples, Math.round(sum / count)];
-      });
-      reader.add(at, { series: values, buckets });
-      await engine.pause();
-    }
-  }
+  const all = await Promise.all(partitionNumbers(engine).map(readFrom));
+  const series = await mergeIntervals(engine, grid, all);
   const backlogs = new Map<string, number>();
   for (const status of statuses)
     for (const [name, count] of status.backlogs) backlogs.set(name, (backlogs.get(name) ?? 0) + count);
@@ -94,7 +82,43 @@ export async function readEverywhere(
     to: Math.min(grid.end, now),
     now,
     stepMs: grid.stepMs,
-    series: reader.finish(),
+    series,
     backlogs,
   };
+}
+
+/** Merges the intervals of each partition. */
+export async function mergeIntervals(
+  engine: Pick<Engine, "pause">,
+  { stepMs }: Pick<Grid, "stepMs">,
+  all: readonly Chunk[],
+): Promise<Series[]> {
+  const reader = new SeriesReader(stepMs, (name) => (name[0] === DISK_USED ? undefined : name));
+  const steps = Map.groupBy(
+    all.flatMap((own, partition) => own.map(([at, interval]) => ({ at, interval, partition }))),
+    ({ at }) => at,
+  );
+  // Each partition measures its own directory, and they do not always do so in the same step. The total is therefore the
+  // sum of their latest values. It is unknown until each partition that has a value in the period has had its first one.
+  const measuring = all.filter((own) => own.some(([, interval]) => diskUsedIn(interval) !== undefined));
+  const latest = new Map<number, number>();
+  const points: HistoryPoint[] = [];
+  for (const [at, parts] of [...steps].toSorted(([a], [b]) => a - b)) {
+    let isMeasured = false;
+    for (const { interval, partition } of parts) {
+      reader.add(at, interval);
+      const used = diskUsedIn(interval);
+      if (used !== undefined) latest.set(partition, used);
+      isMeasured ||= used !== undefined;
+      await engine.pause();
+    }
+    if (isMeasured && latest.size === measuring.length)
+      points.push([at, 1, [...latest.values()].reduce((sum, used) => sum + used)]);
+  }
+  return [...reader.finish(), ...(points.length > 0 ? [{ name: [DISK_USED], points }] : [])];
+}
+
+function diskUsedIn({ series }: StoredInterval): number | undefined {
+  const value = series.find(([name]) => name[0] === DISK_USED);
+  return value && Math.round(value[2] / value[1]);
 }
