@@ -107,7 +107,19 @@ export async function findStoppedCalls(survey: Survey, away: ReadonlySet<string>
     const isOnlyPaused = unread === 0 && stopped.failing.every(({ pause }) => pause === undefined);
     if (held.length > 0) findings.push(await pausedRuns(survey, handler, held, unreadOf(held), isOnlyPaused));
   }
+  await sampleWorking(survey);
   return findings;
+}
+
+/** Samples the handlers that fail only in other partitions, where they could otherwise appear to fail for all callers. */
+async function sampleWorking(survey: Survey): Promise<void> {
+  const { sharing } = survey;
+  if (sharing === undefined) return;
+  const isWanted = (name: string): boolean =>
+    !sharing.failing.has(name) &&
+    sharing.elsewhere.some((samples) => samples.get(name)?.failing[0] !== undefined);
+  for (const [handler] of survey.handlers((group) => isWanted(nameOf(group))))
+    sharing.failing.set(nameOf(handler), { failing: [], newest: await newestOf(survey, handler, []) });
 }
 
 /** `isTotal` is true if the newest calls show no sign that the handler still works for some callers. */
@@ -117,16 +129,19 @@ async function extentOf(survey: Survey, handler: Handler, failing: readonly Stop
   const { now, sharing } = survey;
   // The thresholds apply to the calls of all partitions together.
   const others = sharing?.elsewhere.flatMap((samples) => samples.get(nameOf(handler)) ?? []) ?? [];
-  const own = failing.map(({ since }) => since);
-  const starts = [...own, ...others.flatMap(({ since }) => since)];
-  const lasting = starts.filter((since) => now - since >= LASTING_MS);
+  const own = failing.map(({ since, tags }) => ({ since, tags }));
+  const all = [...own, ...others.flatMap((sample) => sample.failing)];
+  const lasting = all.filter(({ since }) => now - since >= LASTING_MS);
   const known = survey.known.get(failingIdentity(handler))?.since;
   const continues =
-    known !== undefined && starts.filter((since) => since >= known - LASTING_MS).length >= FEW;
+    known !== undefined && all.filter(({ since }) => since >= known - LASTING_MS).length >= FEW;
   const isSampled = sharing === undefined ? lasting.length >= FEW : own.length > 0;
   const newest = isSampled ? await newestOf(survey, handler, failing) : [];
   if (isSampled)
-    sharing?.failing.set(nameOf(handler), { since: own.toSorted((a, b) => a - b).slice(-NEWEST), newest });
+    sharing?.failing.set(nameOf(handler), {
+      failing: own.toSorted((a, b) => a.since - b.since).slice(-NEWEST),
+      newest,
+    });
   if (lasting.length < FEW) return { severity: continues ? "ticket" : "note", isTotal: false };
   const fails = [...newest, ...others.flatMap((sample) => sample.newest)]
     .toSorted((a, b) => b.createdAt - a.createdAt)
@@ -136,16 +151,10 @@ async function extentOf(survey: Survey, handler: Handler, failing: readonly Stop
     (fails.length >= FEW && fails.slice(0, FEW).every(Boolean)) ||
     fails.filter(Boolean).length >= Math.max(FEW + 2, fails.length / 2);
   // Long workflows can fail at a late step while their newest calls still look healthy.
-  const isSudden = lasting.filter((since) => now - since < HOUR).length >= MANY;
-  const tags = tagsOf(
-    failing.filter(({ since }) => now - since >= LASTING_MS),
-    {},
-  );
+  const isSudden = lasting.filter(({ since }) => now - since < HOUR).length >= MANY;
+  const tags = tagsOf(lasting, {});
   const isOneCustomer =
-    lasting.length < MANY &&
-    others.length === 0 &&
-    tags.length > 0 &&
-    tags.every(({ distinct }) => distinct === 1);
+    lasting.length < MANY && tags.length > 0 && tags.every(({ distinct }) => distinct === 1);
   // The list is newest first. Successes from before the first failure do not count.
   const isTotal =
     !fails.includes(false) || (fails.includes(true) && fails.indexOf(false) > fails.lastIndexOf(true));

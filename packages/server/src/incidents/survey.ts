@@ -57,10 +57,10 @@ export type Hit = Pick<Finding, "calls" | "callIds" | "tags" | "page"> & {
   readonly queued: number;
 };
 
-/** The failing calls of one handler in one partition. */
+/** The calls in one partition of a handler that is failing in any partition. */
 export type FailingSample = {
-  /** The times at which the calls began to fail. */
-  readonly since: readonly number[];
+  /** The calls that began to fail most recently. `since` is the time at which they did. */
+  readonly failing: ReadonlyArray<Pick<Seen, "tags"> & { readonly since: number }>;
   /** The newest calls that are failing or have succeeded. */
   readonly newest: ReadonlyArray<{ readonly createdAt: number; readonly isFailing: boolean }>;
 };

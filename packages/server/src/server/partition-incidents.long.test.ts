@@ -4,7 +4,7 @@ import { createServer } from "node:http";
 import { json } from "node:stream/consumers";
 import { it } from "node:test";
 
-import { object, TerminalError } from "@holdfast/sdk";
+import { handler as withOptions, object, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { adminRequests, sendTo } from "./testing/admin-requests.ts";
@@ -21,6 +21,15 @@ const node = object("node", {
   broken: async () => {
     throw new Error("the bank is down");
   },
+  charge: async (_ctx, isBroken: boolean) => {
+    if (isBroken) throw new Error("the card is invalid");
+  },
+  bill: withOptions(
+    { tags: ({ customer }) => ({ customer }) },
+    async (_ctx, _input: { customer: string }) => {
+      throw new Error("the account is closed");
+    },
+  ),
   refund: async (ctx) => {
     const undo = () => {
       throw new TerminalError("the refund was rejected");
@@ -97,6 +106,37 @@ it("reports one incident for calls that fail in several partitions, and keeps it
   const open = await openWhen((all) => all.length > 1);
   assert.deepEqual([open[0].title, open[0].severity], ["Partitions 1, 2 are not responding", "page"]);
   assert.ok(open.some(({ id }) => id === incident.id));
+});
+
+it("rates a handler's failures by the successes and the customers of all partitions", async (t) => {
+  const { begin, rowOf, servers, ok } = await world(t);
+  const run = async (partition: number, prefix: string, name: string, input: unknown, status: string) => {
+    const id = await begin(partition, prefix, name, input);
+    await until(() => rowOf(id).status === status);
+  };
+  for (const prefix of "abc") {
+    await run(1, prefix, "charge", true, "backing-off");
+    await run(2, prefix, "charge", false, "completed");
+    await run(1, `bill-${prefix}`, "bill", { customer: "acme" }, "backing-off");
+  }
+  await run(2, "bill", "bill", { customer: "acme" }, "backing-off");
+  await Promise.all(servers.map(({ engine }) => engine.checkpoint()));
+  let report;
+  // Each partition sees the samples of the previous check, so the one with most failures ages last.
+  for (const { engine } of [servers[2], servers[1]]) {
+    const now = engine.now.bind(engine);
+    t.mock.method(engine, "now", () => now() + 120_000);
+    const times = new Set();
+    const hasChecked = async () => times.add((report = await ok("GET", "/incidents")).at).size > 3;
+    await until(hasChecked, () => JSON.stringify(report), { pauseMs: 100 });
+  }
+  assert.deepEqual(
+    report.open.map(({ handler, kind, severity }) => [handler, kind, severity]),
+    [
+      ["bill", "failing", "ticket"],
+      ["charge", "poisoned", "note"],
+    ],
+  );
 });
 
 it("alerts once about failed undo steps in several partitions, and closes all parts on acknowledgement", async (t) => {
