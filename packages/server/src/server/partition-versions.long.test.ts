@@ -9,16 +9,20 @@ import { isRollingBack } from "../admin/versions/roll-backs.ts";
 import { adminRequests, sendTo } from "./testing/admin-requests.ts";
 import { servePartitions } from "./testing/partitions.ts";
 
-function shop(step: string) {
+function shop(code: { step: string }) {
   const definition = object("shop", {
     wait: async (ctx) => {
-      await ctx.run(step, () => 1);
+      await ctx.run(code.step, () => 1);
       await ctx.sleep("1h");
     },
     quick: async () => 1,
     fail: async () => {
       throw new TerminalError("declined");
     },
+    pay: async (ctx) =>
+      await ctx.run("pay", () => {
+        if (code.step === "broken") throw new TerminalError("declined");
+      }),
     call: async (ctx, [key, handler]) => await ctx.call(definition[handler], key),
     send: async (ctx, key) => void (await ctx.send(definition.fail, key)),
   });
@@ -26,7 +30,7 @@ function shop(step: string) {
 }
 
 async function world(t) {
-  const partitions = await servePartitions(t, [shop("a")], { "session.inactivityTimeout": "50ms" });
+  const partitions = await servePartitions(t, [shop({ step: "a" })], { "session.inactivityTimeout": "50ms" });
   const { servers, ingressUrls, keyIn, partitionOf } = partitions;
   const admin = adminRequests(partitions.adminUrl);
   const rowOf = (id: string) => servers[partitionOf(id)].engine.tables.invocations.get(id);
@@ -35,10 +39,11 @@ async function world(t) {
     await until(() => ["suspended", "completed"].includes(rowOf(id).status));
     return id;
   };
-  const handlersOf = async (step: string, port?: number) => {
-    const handlers = await serve({ services: [shop(step)], port: port ?? (await freePort()), log: () => {} });
+  const handlersOf = async (step: string) => {
+    const code = { step };
+    const handlers = await serve({ services: [shop(code)], port: await freePort(), log: () => {} });
     t.after(() => handlers.close());
-    return handlers;
+    return { url: handlers.url, code };
   };
   const register = async (url: string) => (await admin.ok("POST", "/deployments", { url })).deployment.id;
   const [{ id: first }] = (await admin.ok("GET", "/deployments")).items;
@@ -145,14 +150,49 @@ it("finishes a rollback after partition 0 and another partition were down", asyn
   await until(() => rowOf(id).deployment === first && !isRollingBack(servers[0].engine.tables));
 });
 
-it("checks the invocations of another partition when their code is replaced", async (t) => {
+it("checks the invocations of another partition when their code is replaced under the same manifest", async (t) => {
   const { ok, begin, handlersOf, register } = await world(t);
-  const port = await freePort();
-  const original = await handlersOf("a", port);
-  await register(original.url);
-  await begin(2, "a");
-  await original.close();
-  const { url } = await handlersOf("b", port);
+  const { url, code } = await handlersOf("a");
+  await register(url);
+  const id = await begin(2, "a");
+  code.step = "b";
   await ok("POST", "/deployments", { url, force: true });
-  assert.equal((await ok("GET", "/deployments/unserved")).incompatible, 1);
+  const { groups } = await ok("GET", "/deployments/unserved");
+  assert.deepEqual(
+    groups.map(({ cause, invocations }) => [cause, invocations[0].id]),
+    [["replaced", id]],
+  );
+});
+
+it("restarts the failures that a rollback lists, together with their remote callees", async (t) => {
+  const { ok, begin, handlersOf, register, rowOf, keyIn, servers } = await world(t);
+  await begin(1, "q", "quick");
+  await register((await handlersOf("broken")).url);
+  const caller = await begin(1, "a", "call", [keyIn(2, "a"), "pay"]);
+  await until(() => rowOf(caller).status === "completed");
+  const { ids } = (await ok("POST", "/services/shop/roll-back", { reason: "test" })).failed;
+  assert.deepEqual(ids, [caller]);
+  await ok("POST", "/invocations/bulk", { action: "restart", fromCommand: "failed", filter: { ids } });
+  const endedIn = (partition: number, handler: string) =>
+    servers[partition].engine.meters.of({ service: "shop", handler }).ended;
+  await until(
+    () => endedIn(1, "call").succeeded === 1,
+    () => JSON.stringify(endedIn(1, "call")),
+  );
+  assert.deepEqual([endedIn(2, "pay").failed, endedIn(2, "pay").succeeded], [1, 1]);
+  assert.equal((await ok("POST", "/services/shop/roll-back", { dryRun: true })).failed.count, 0);
+});
+
+it("says that a rollback continues if a partition stops responding after it has started", async (t) => {
+  const { send, handlersOf, register, first, servers, stop } = await world(t);
+  await register((await handlersOf("a")).url);
+  const { engine } = servers[0];
+  const propose = engine.propose.bind(engine);
+  t.mock.method(engine, "propose", async (body, documents) => {
+    const outcome = await propose(body, documents);
+    if (isRollingBack(engine.tables)) await stop(2);
+    return outcome;
+  });
+  const { text } = await send("POST", "/services/shop/roll-back", { to: first, reason: "test" });
+  assert.match(text, /partition-unavailable.*The rollback has started/);
 });

@@ -37,9 +37,28 @@ const FIELDS = {
 };
 
 export async function rollBackService(exchange: AdminExchange): Promise<AdminAnswer> {
-  const { engine, res } = exchange;
   readQuery(exchange);
-  const { planned, legs, code, wanted, order } = await begin(exchange);
+  const begun = await begin(exchange);
+  try {
+    return await finish(exchange, begun);
+  } catch (error) {
+    if (
+      begun.order === undefined ||
+      !(error instanceof HoldfastError) ||
+      error.code !== "partition-unavailable"
+    )
+      throw error;
+    const hint =
+      "The rollback has started: new calls go to the target, and in-flight invocations move when all partitions respond. Run holdfast health to find the cause, and then repeat the command to see the result.";
+    throw new HoldfastError(error.code, error.details, { hint });
+  }
+}
+
+async function finish(
+  exchange: AdminExchange,
+  { planned, legs, code, wanted, order }: Awaited<ReturnType<typeof begin>>,
+): Promise<AdminAnswer> {
+  const { engine, res } = exchange;
   const services = legs.map(({ history }) => history.service);
   const counting = notBegun(engine, legs, code.manifest);
   const [judged, notStarted] = await Promise.all([

@@ -7,7 +7,13 @@
  * only the `CheckedRelease` of an embedded engine. It runs while the engine is idle.
  */
 
-import { IN_PROCESS_SCHEME, refuseDeployment, type Invocation } from "@holdfast/engine";
+import {
+  IN_PROCESS_SCHEME,
+  refuseDeployment,
+  releaseHistory,
+  releaseOn,
+  type Invocation,
+} from "@holdfast/engine";
 import { HoldfastError, type CheckReport } from "@holdfast/protocol";
 
 import { keepDocuments } from "../../engine/documents.ts";
@@ -88,8 +94,8 @@ export class VersionWatch {
   #registered: string | undefined = undefined;
   /** Deployments whose code may have been replaced, and whose invocations have not been checked against it yet. */
   readonly #replaced = new Set<string>();
-  /** The revisions of each deployment when they were last compared. Only partitions other than 0 track them. */
-  #revisions = new Map<string, string>();
+  /** The release number of each deployment when they were last compared. Undefined if there is only one partition. */
+  #releases: Map<string, number> | undefined;
   #places: readonly Place[] = [];
   readonly #unfit = new Map<string, Unfit>();
   /** Invocations that cannot move to the latest code. */
@@ -179,6 +185,7 @@ export class VersionWatch {
 
   #look(): void {
     if (this.#roundsAhead > 0) return;
+    this.#followReplacements();
     if (performance.now() >= this.#dueAt || this.#registeredNow() !== this.#registered)
       void this.#nextRound();
   }
@@ -209,16 +216,23 @@ export class VersionWatch {
     return this.#round;
   }
 
-  /** Only partition 0 receives the request that replaces code. The other partitions see that its revisions have changed. */
+  /**
+   * Only partition 0 receives the request that replaces code, and that request fails if another partition is down. With
+   * several partitions, each one therefore watches for a new release at a known address. The revisions would not show it,
+   * because they stay the same if the manifest does.
+   */
   #followReplacements(): void {
     const { tables } = this.#engine;
-    if (tables.partitions.isCoordinator) return;
-    const before = this.#revisions;
-    this.#revisions = new Map(
-      allDeployments(tables).map(({ id, revisions }) => [id, JSON.stringify(revisions)]),
-    );
-    for (const [id, revisions] of this.#revisions)
-      if ((before.get(id) ?? revisions) !== revisions) this.#replaced.add(id);
+    if (tables.partitions.placement === undefined) return;
+    const before = this.#releases;
+    this.#releases = new Map();
+    for (const { id, manifest } of allDeployments(tables)) {
+      const history = releaseHistory(tables, manifest.services[0]?.name ?? "");
+      const [first, last] = [history?.releases.find((one) => one.deployment === id), releaseOn(history, id)];
+      if (last === undefined) continue;
+      this.#releases.set(id, last.number);
+      if (before !== undefined && (before.get(id) ?? first?.number) !== last.number) this.codeReplaced(id);
+    }
   }
 
   async #doRound(): Promise<void> {
