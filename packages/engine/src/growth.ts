@@ -1,3 +1,4 @@
 /** Divides stopped partitions into more partitions. */
-export { growPartitions, requireGrowth, type NewPartition, type OldPartition } from "./growth/grow.ts";
+export { dividePartitions, requireGrowth, type ReplayedPartition } from "./growth/grow.ts";
 export { GrowthError } from "./growth/growth-error.ts";
+export { RUN_FIRST } from "./growth/settle.ts";

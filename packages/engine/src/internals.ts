@@ -1,4 +1,4 @@
-/** Exports the engine's individual codecs for the fuzzer. This is not a public API: the names can change without notice. */
+/** Exports engine internals for the fuzzer and for tests. This is not a public API: the names can change without notice. */
 export { decodeInvocation, encodeInvocation } from "./codec/invocation-codec.ts";
 export { decodeChunk, encodeChunk } from "./codec/journal-codec.ts";
 export {
@@ -14,3 +14,5 @@ export {
   encodeTimer,
 } from "./codec/row-codec.ts";
 export type { Invocation, JournalEntry, ObjectRow } from "./rows.ts";
+export { REPLY_BYTES_MAX } from "./limits.ts";
+export { sendMessage } from "./rules/partition-outbox.ts";

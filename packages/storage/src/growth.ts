@@ -7,13 +7,7 @@ import { existsSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 
 import { decodeRecords, evenLayout, type LogRecord } from "@holdfast/engine";
-import {
-  growPartitions,
-  GrowthError,
-  requireGrowth,
-  type NewPartition,
-  type OldPartition,
-} from "@holdfast/engine/growth";
+import { GrowthError, requireGrowth } from "@holdfast/engine/growth";
 
 import { beginLog, requireSpace, syncPartition } from "./backup/restore.ts";
 import { openDataDirectory, type DataDirectory } from "./data-directory.ts";
@@ -33,9 +27,12 @@ import {
   writePlaceholder,
   type StoredLayout,
 } from "./partition-layout.ts";
+import { growPartitions, type NewPartition, type OldPartition } from "./store/grow-stores.ts";
 import { rowSource } from "./store/row-source.ts";
 import { SqliteStore } from "./store/sqlite-store.ts";
 import type { RowWrite } from "./store/store.ts";
+
+export { growPartitions, type NewPartition };
 
 export { GrowthError };
 

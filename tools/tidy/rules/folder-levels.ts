@@ -53,6 +53,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["effect.ts", "The output of the state machine"],
     ["record.ts", "The input of the state machine"],
     ["partition-rows.ts", "The messages between partitions, and the rows of their outboxes"],
+    ["permit-rows.ts", "The rows and messages of limits that span partitions"],
     ["event-rows.ts", "The rows of events, their waiters and their batches"],
     ["rows.ts", "The stored rows"],
     ["page-row.ts", "A page of a stream or list"],
@@ -70,9 +71,9 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
   "packages/storage": [
     ["backup", "Converts a data directory to and from a backup stream"],
     ["doctor.ts", "Checks a data directory for corrupted or lost data"],
+    ["partition-layout.ts", "The layout file of a data directory that has several partitions"],
     ["store", "The checkpoint store: the tables as of one log position, in SQLite"],
     ["shared", "The shared log, with one leader and followers that can take over"],
-    ["partition-layout.ts", "The layout file of a data directory that has several partitions"],
     ["log-position.ts", "Records the durable log position in a file outside the log"],
     ["log", "The local log, with one write and one sync per batch in a separate thread"],
     ["moved-directory.ts", "Marks a data directory whose data has moved elsewhere"],

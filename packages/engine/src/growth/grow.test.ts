@@ -14,21 +14,20 @@ import { isSlice } from "../rules/slices.ts";
 import { splitObjectKey, Tables, timerDue } from "../tables/tables.ts";
 import { playHistory } from "../testing/any-history.ts";
 import { rowsUnder } from "../testing/dump.ts";
+import { growInMemory, type OldPartition } from "../testing/grow-in-memory.ts";
 import { service } from "../testing/handlers.ts";
 import { MemoryRows } from "../testing/memory-rows.ts";
 import { ratesHistory } from "../testing/rates-history.ts";
 import { streamsHistory } from "../testing/streams-history.ts";
 import { World } from "../testing/world.ts";
-import { growPartitions, type OldPartition } from "./grow.ts";
 import { allWrites } from "./settled-rows.ts";
 
 type Grown = { readonly layout: Layout; readonly sources: readonly OldPartition[] };
 
-async function grow({ layout, sources }: Grown, count: number): Promise<Grown> {
+function grow({ layout, sources }: Grown, count: number): Grown {
   const stores = Array.from({ length: count }, () => new MemoryRows());
-  const targets = stores.map((rows) => ({ rows, commit: async (writes) => rows.commit(writes) }));
   return {
-    layout: await growPartitions(layout, sources, targets),
+    layout: growInMemory(layout, sources, stores),
     sources: stores.map((rows) => ({ rows, records: [] })),
   };
 }
@@ -134,31 +133,34 @@ function finish({ layout, sources }: Grown, kills: number, removed: readonly str
   return { layout, sources: sources.map(({ rows }, number) => ({ rows, records: logs[number] })) };
 }
 
-test("random histories grow twice, keep their data, and then finish", async () => {
+test("random histories grow twice, keep their data, and then finish", () => {
   const histories = fc.array(fc.nat(100_000), { minLength: 400, maxLength: 1_200, size: "max" });
-  const property = fc.asyncProperty(
+  const property = fc.property(
     histories,
     fc.nat(2),
     fc.integer({ min: 1, max: 3 }),
-    async (numbers, theme, sliceSize) => {
+    (numbers, theme, sliceSize) => {
       const source = oldPartition(numbers, theme, sliceSize);
-      const grown = await grow({ layout: evenLayout(1), sources: [source] }, 2).catch((error) => {
+      let grown: Grown | undefined;
+      try {
+        grown = grow({ layout: evenLayout(1), sources: [source] }, 2);
+      } catch (error) {
         if (!/has both an idempotency key|A restart is still/.test(error.message)) throw error;
-      });
+      }
       fc.pre(grown !== undefined);
       assertKept(load(source).tables, grown);
       // The last kill leaves its messages in the outboxes.
-      finish(await grow(finish(grown, 2), 6), Infinity);
+      finish(grow(finish(grown, 2), 6), Infinity);
     },
   );
-  await fc.assert(property, { numRuns: Number(process.env["HOLDFAST_HISTORIES"] ?? 10), endOnFailure: true });
+  fc.assert(property, { numRuns: Number(process.env["HOLDFAST_HISTORIES"] ?? 10), endOnFailure: true });
 });
 
 for (const [name, limit] of [
   ["concurrency limit", { concurrency: 2 }],
   ["rate limit, whose burst was partly used,", { rate: { limit: 1, periodMs: 86_400_000, burst: 5 } }],
 ] as const)
-  test(`a service's ${name} holds for all partitions together after each growth`, async () => {
+  test(`a service's ${name} holds for all partitions together after each growth`, () => {
     const records: LogRecord[] = [];
     const world = new World({
       services: [service("mail", ["send"])],
@@ -176,7 +178,7 @@ for (const [name, limit] of [
     });
     for (let count = 0; count < 12; count++) world.invoke("mail/send", { scope: `s${count}` });
     let grown: Grown = { layout: evenLayout(1), sources: [{ rows: new MemoryRows(), records }] };
-    grown = finish(await grow(finish(await grow(grown, 2), 0), 4), 0, ["*"]);
+    grown = finish(grow(finish(grow(grown, 2), 0), 4), 0, ["*"]);
     const rows = grown.sources.flatMap((source) => [...load(source).tables.invocations.all()]);
     assert.equal(rows.filter(([, { status }]) => status === "running").length, 2);
   });

@@ -7,7 +7,6 @@ import { Partition } from "../apply.ts";
 import { must } from "../assert.ts";
 import { checkTables } from "../check/check-tables.ts";
 import { evenLayout, PARTITIONS_MAX, type Layout, type Placement } from "../placement.ts";
-import type { LogRecord } from "../record.ts";
 import { editBucket } from "../rules/limit-buckets.ts";
 import { watchDebt } from "../rules/limit-rates.ts";
 import { startAttempt } from "../rules/next-attempt.ts";
@@ -23,17 +22,11 @@ import { Split, type Rebuilt } from "./split.ts";
 const BATCH_ROWS = 20_000;
 const BATCH_BYTES = 32 * 1024 * 1024;
 
-/** A checkpoint, and the records after it. */
-export type OldPartition = {
-  readonly rows: RowSource;
-  readonly records: AsyncIterable<LogRecord> | Iterable<LogRecord>;
-};
+/** A checkpoint, and its tables after the records that follow it have been applied. */
+export type ReplayedPartition = { readonly rows: RowSource; readonly tables: Tables };
 
-/** An empty store. */
-export type NewPartition = {
-  readonly rows: RowSource;
-  commit(writes: Iterable<CheckpointWrite>): Promise<void>;
-};
+/** The writes for each new partition. The caller must commit them before it resumes the generator. */
+export type Commits = ReadonlyMap<number, Iterable<CheckpointWrite>>;
 
 export function requireGrowth(from: number, count: number): void {
   if (Number.isInteger(count / from) && count > from && count <= PARTITIONS_MAX) return;
@@ -43,24 +36,20 @@ export function requireGrowth(from: number, count: number): void {
   );
 }
 
-/** Fills and verifies the new stores, and returns their layout. Never writes to the old ones. */
-export async function growPartitions(
+/** Yields the writes that fill the empty `targets`, verifies them, and returns their layout. Never writes to the old stores. */
+export function* dividePartitions(
   old: Layout,
-  sources: readonly OldPartition[],
-  targets: readonly NewPartition[],
-): Promise<Layout> {
+  sources: readonly ReplayedPartition[],
+  targets: readonly RowSource[],
+): Generator<Commits, Layout, void> {
   requireGrowth(old.count, targets.length);
-  const all: Tables[] = [];
-  for (const { rows, records } of sources) {
-    const partition = new Partition(new Tables(rows));
-    for await (const record of records) partition.apply(record);
-    all.push(partition.tables);
-  }
-  settle(all, old);
+  settle(
+    sources.map(({ tables }) => tables),
+    old,
+  );
   const exceptions: Record<string, number> = {};
   const even = evenLayout(targets.length, old.pinned);
-  const splits = sources.map(({ rows }, partition) => {
-    const tables = must(all[partition], "partition");
+  const splits = sources.map(({ rows, tables }, partition) => {
     return new Split({
       tables,
       rows: new SettledRows(rows, tables),
@@ -69,12 +58,12 @@ export async function growPartitions(
       layout: { ...even, exceptions },
     });
   });
-  for (const split of splits) await commitInBatches(split.writes(), targets);
+  for (const split of splits) yield* inBatches(split.writes());
   const layout = Object.keys(exceptions).length === 0 ? even : { ...even, exceptions };
   for (const [partition, target] of targets.entries()) {
     const rebuilt = must(splits[partition % old.count], "split").rebuiltIn(partition);
-    await rebuild(target, { ...layout, partition }, rebuilt);
-    const [found] = checkTables(new Tables(target.rows)).problems;
+    yield* rebuild(target, { ...layout, partition }, rebuilt);
+    const [found] = checkTables(new Tables(target)).problems;
     if (found !== undefined)
       throw new GrowthError(
         `The new partition ${partition} would be inconsistent: ${found.subject} ${found.problem}`,
@@ -84,37 +73,34 @@ export async function growPartitions(
   return layout;
 }
 
-async function commitInBatches(
+function* inBatches(
   writes: Iterable<readonly [partition: number, write: CheckpointWrite]>,
-  targets: readonly NewPartition[],
-): Promise<void> {
-  const batches = new Map<number, CheckpointWrite[]>();
+): Generator<Commits, void, void> {
+  let batches = new Map<number, CheckpointWrite[]>();
   let [rows, bytes] = [0, 0];
-  const commit = async (): Promise<void> => {
-    await Promise.all([...batches].map(([to, batch]) => must(targets[to], "partition").commit(batch)));
-    batches.clear();
-    [rows, bytes] = [0, 0];
-  };
   for (const [to, write] of writes) {
     if (!batches.has(to)) batches.set(to, []);
     batches.get(to)?.push(write);
     bytes += write.value?.length ?? 0;
-    if (++rows >= BATCH_ROWS || bytes >= BATCH_BYTES) await commit();
+    if (++rows < BATCH_ROWS && bytes < BATCH_BYTES) continue;
+    yield batches;
+    batches = new Map();
+    [rows, bytes] = [0, 0];
   }
-  await commit();
+  yield batches;
 }
 
 /** Admits the running and waiting invocations again, in order, which rebuilds the limit queues and the backlog. */
-async function rebuild(
-  target: NewPartition,
+function* rebuild(
+  target: RowSource,
   placement: Placement,
   { debts, admitted }: Rebuilt,
-): Promise<void> {
-  const tables = new Tables(target.rows);
-  const commit = async (): Promise<void> => {
-    await target.commit(allWrites(tables));
+): Generator<Commits, void, void> {
+  const tables = new Tables(target);
+  function* commit(): Generator<Commits, void, void> {
+    yield new Map([[placement.partition, allWrites(tables)]]);
     tables.thaw();
-  };
+  }
   const partition = new Partition(tables);
   partition.apply({ at: 0, body: { kind: "set-placement", placement } });
   for (const [bucket, debt] of debts)
@@ -128,7 +114,7 @@ async function rebuild(
     change(tables, (fold) => startAttempt(fold, tables.invocations.edit(id)));
     // An empty record sets the timers that every record checks at its end.
     partition.apply({ at: 0, body: { kind: "keep-documents" } });
-    if (tables.dirtyCount >= BATCH_ROWS) await commit();
+    if (tables.dirtyCount >= BATCH_ROWS) yield* commit();
   }
-  await commit();
+  yield* commit();
 }

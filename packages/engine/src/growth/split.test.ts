@@ -17,10 +17,10 @@ import { editObject } from "../rules/locks.ts";
 import { NEXT_RUN_PROMISE } from "../rules/next-run.ts";
 import { sendMessage } from "../rules/partition-outbox.ts";
 import { documentKey, Tables } from "../tables/tables.ts";
+import { growInMemory } from "../testing/grow-in-memory.ts";
 import { bytesOf, service, workflow } from "../testing/handlers.ts";
 import { MemoryRows } from "../testing/memory-rows.ts";
 import { World } from "../testing/world.ts";
-import { growPartitions } from "./grow.ts";
 import { change } from "./settle.ts";
 import { allWrites } from "./settled-rows.ts";
 
@@ -42,12 +42,12 @@ function storesOf(count: number, fill: (partition: Partition, number: number) =>
   });
 }
 
-async function grow(old: readonly MemoryRows[], count: number): Promise<[Tables[], Layout]> {
+function grow(old: readonly MemoryRows[], count: number): [Tables[], Layout] {
   const stores = Array.from({ length: count }, () => new MemoryRows());
-  const layout = await growPartitions(
+  const layout = growInMemory(
     evenLayout(old.length),
     old.map((rows) => ({ rows, records: [] })),
-    stores.map((rows) => ({ rows, commit: async (writes) => rows.commit(writes) })),
+    stores,
   );
   return [stores.map((rows) => new Tables(rows)), layout];
 }
@@ -83,22 +83,22 @@ function chain(): MemoryRows[] {
 }
 
 for (const key of ["stream-tokens/secret", "incident-cursors/failed-undos"])
-  test(`every new partition gets the document ${key}`, async () => {
-    const [all] = await grow(withDocuments([key]), 3);
+  test(`every new partition gets the document ${key}`, () => {
+    const [all] = grow(withDocuments([key]), 3);
     assert.deepEqual(textsOf(all, key), [key, key, key]);
   });
 
-test("the incidents of one partition become the incidents of the installation", async () => {
-  const [all] = await grow(withDocuments(["incidents/1"]), 2);
+test("the incidents of one partition become the incidents of the installation", () => {
+  const [all] = grow(withDocuments(["incidents/1"]), 2);
   assert.deepEqual(textsOf(all, "incidents/1"), ["incidents/1", undefined]);
   assert.deepEqual(textsOf(all, "merged-incidents/1"), ["incidents/1", undefined]);
 });
 
-test("the link of a bulk action follows its invocation", async () => {
+test("the link of a bulk action follows its invocation", () => {
   const ids = ["a", "b", "c", "d", "e", "f"].map((key) =>
     formatInvocationId(rawInvocationIdOf(partitionKeyOf(key), new Uint8Array(16))),
   );
-  const [all, layout] = await grow(withDocuments(ids.map((id) => `audit-links/${id}/entry`)), 4);
+  const [all, layout] = grow(withDocuments(ids.map((id) => `audit-links/${id}/entry`)), 4);
   const owners = ids.map((id) => partitionOfId(layout, id));
   assert.ok(new Set(owners).size > 1);
   assert.deepEqual(
@@ -107,21 +107,21 @@ test("the link of a bulk action follows its invocation", async () => {
   );
 });
 
-test("every callee of a long chain keeps its principal and its caller's target", async () => {
-  const [all] = await grow(chain(), 2);
+test("every callee of a long chain keeps its principal and its caller's target", () => {
+  const [all] = grow(chain(), 2);
   for (const id of IDS.slice(1)) {
     const [{ extras }] = all.flatMap(({ invocations }) => invocations.get(id) ?? []);
     assert.deepEqual(extras, { principal: "alice", caller: { service: "mail", key: "", handler: "send" } });
   }
 });
 
-test("the new partitions accept events although the old outboxes were full", async () => {
+test("the new partitions accept events although the old outboxes were full", () => {
   const old = storesOf(2, ({ tables }) => (tables.events.editLog().isBusy = true));
-  const [all] = await grow(old, 4);
+  const [all] = grow(old, 4);
   assert.ok(all.every(({ events }) => events.log.isBusy !== true));
 });
 
-test("growth is rejected while an event is on its way to a workflow whose ID is reserved", async () => {
+test("growth is rejected while an event is on its way to a workflow whose ID is reserved", () => {
   const target = { service: "order", handler: "run", key: "k", kind: "run" } as const;
   const old = storesOf(2, ({ tables }, number) =>
     change(tables, (fold) => {
@@ -132,5 +132,5 @@ test("growth is rejected while an event is on its way to a workflow whose ID is 
       else sendMessage(fold, 0, { kind: "emit", event, bytes, starts: [{ id: "unreserved", target }] });
     }),
   );
-  await assert.rejects(grow(old, 4), { message: "A workflow is still being sent to partition 0" });
+  assert.throws(() => grow(old, 4), { message: "A workflow is still being sent to partition 0" });
 });

@@ -4,9 +4,9 @@ import { describe, it } from "node:test";
 import { readRuleLimits } from "@holdfast/protocol";
 
 import { Partition } from "../apply.ts";
-import { growPartitions } from "../growth/grow.ts";
 import { hashText } from "../hash.ts";
 import { Tables } from "../tables/tables.ts";
+import { growInMemory } from "../testing/grow-in-memory.ts";
 import { object } from "../testing/handlers.ts";
 import { MemoryRows } from "../testing/memory-rows.ts";
 import { Partitions } from "../testing/partitions.ts";
@@ -207,17 +207,17 @@ describe("a handler rule with several partitions", () => {
     assert.equal(inStatus("completed").length, ids.length);
   });
 
-  it("keeps the rate debt of all partitions when they grow", async () => {
+  it("keeps the rate debt of all partitions when they grow", () => {
     const { all, logs, set, invoke } = prepare();
     set(SERVICE, { rate: "1/1h" });
     all.settle();
     for (const partition of [2, 3]) invoke(partition);
     all.settle();
     const stores = Array.from({ length: 2 * COUNT }, () => new MemoryRows());
-    await growPartitions(
+    growInMemory(
       all.layout,
       all.worlds.map(({ tables }) => ({ rows: new MemoryRows(), records: logs.get(tables) })),
-      stores.map((rows) => ({ rows, commit: async (writes) => rows.commit(writes) })),
+      stores,
     );
     const tables = new Tables(stores[0]);
     new Partition(tables).apply({

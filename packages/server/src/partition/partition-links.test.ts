@@ -2,9 +2,8 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { sentAtOf } from "@holdfast/engine";
+import { REPLY_BYTES_MAX, sendMessage } from "@holdfast/engine/internals";
 
-import { REPLY_BYTES_MAX } from "../../../engine/src/limits.ts";
-import { sendMessage } from "../../../engine/src/rules/partition-outbox.ts";
 import { object, service } from "../../../engine/src/testing/handlers.ts";
 import { Partitions } from "../../../engine/src/testing/partitions.ts";
 import { VirtualClock } from "../base/virtual-clock.ts";

@@ -139,15 +139,11 @@ export async function serveOperators(
   const queries = opened.adopt(queryHost(values), (part) => part.close());
   const backups = opened.adopt(new ServerBackups(engine, config, systemClock), (part) => part.close());
   const consoleUrl = values["incidents.consoleUrl"].trim() || listeners.admin.server.url;
+  const receivers = engine.tables.partitions.isCoordinator
+    ? readReceivers(values["incidents.webhook"], values["incidents.receivers"])
+    : [];
   const alerts = opened.adopt(
-    new Alerts(engine, {
-      receivers: engine.tables.partitions.isCoordinator
-        ? readReceivers(values["incidents.webhook"], values["incidents.receivers"])
-        : [],
-      consoleUrl,
-      clock: engine.clock,
-      onDefect: log.defect,
-    }),
+    new Alerts(engine, { receivers, consoleUrl, clock: engine.clock, onDefect: log.defect }),
     (part) => part.close(),
   );
   const watch = await watchProblems(

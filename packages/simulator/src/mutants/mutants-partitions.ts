@@ -74,7 +74,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     name: "growth-skips-the-log",
     theme: "growth",
     breaks: "A growth copies the checkpoint without the records after it.",
-    file: "packages/engine/src/growth/grow.ts",
+    file: "packages/storage/src/store/grow-stores.ts",
     find: "for await (const record of records) partition.apply(record);",
     replace: "",
   },

@@ -2,14 +2,15 @@
  * Runs several partitions in the test's own process, which starts much faster than a supervisor. Each partition has its own
  * ingress port, so that a test can choose which one receives a request.
  */
+import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:net";
 
-import { connect } from "@holdfast/client";
-import { evenLayout, partitionOfId, partitionOfPlace } from "@holdfast/engine";
+import { evenLayout, partitionOfId, partitionOfPlace, streamKey } from "@holdfast/engine";
 import { serve } from "@holdfast/sdk";
 import { partitionDirectory, readLayout } from "@holdfast/storage/data-directory";
+import { growDirectory } from "@holdfast/storage/growth";
 import { freePort, TemporaryDirectory } from "@holdfast/testkit";
 
 import { systemClock } from "../../base/clock.ts";
@@ -17,6 +18,18 @@ import { PartitionPeers } from "../../cluster/partition-peers.ts";
 import { loadConfig } from "../config.ts";
 import { partitionConfig } from "../partition-config.ts";
 import { startServer } from "../server.ts";
+
+/** Starts a server with one partition. */
+export function serveUnpartitioned(data: string) {
+  const config = loadConfig({ arguments: { data, "ingress.port": 0, "admin.port": 0 } });
+  return startServer({ config, onLog: () => {} });
+}
+
+/** Adds partitions to a stopped data directory, and returns the IDs that are exceptions in its new layout. */
+export async function growData(data: string, count: number): Promise<string[]> {
+  await growDirectory(data, count);
+  return Object.keys(readLayout(data).exceptions);
+}
 
 export async function servePartitions(t, services, settings = {}) {
   const opened = new AsyncDisposableStack();
@@ -79,18 +92,30 @@ export async function servePartitions(t, services, settings = {}) {
   const { adminUrl } = servers[0];
   const ingressUrls = servers.map(({ ingressUrl }) => ingressUrl);
   const adminToken = config.values["admin.token"] || undefined;
-  /** One client for each partition's ingress. All of them use the same admin API. */
-  const clients = ingressUrls.map((url) => connect({ url, adminUrl, adminToken }));
-  if (!generation) await clients[0].admin.deployments.register({ url: handlers.url });
+  if (!generation) {
+    const response = await fetch(`${adminUrl}/deployments`, {
+      method: "POST",
+      headers: {
+        "content-type": "application/json",
+        ...(adminToken && { authorization: `Bearer ${adminToken}` }),
+      },
+      body: JSON.stringify({ url: handlers.url }),
+    });
+    assert.ok(response.ok, await response.text());
+  }
   /** Returns an object key, workflow key or scope that belongs to a partition. */
   const keyIn = (partition: number, prefix = "k"): string => {
     for (let number = 0; ; number++)
       if (partitionOfPlace(layout, prefix + number) === partition) return prefix + number;
   };
   const partitionOf = (id: string) => partitionOfId(layout, id);
+  const partitionWithStream = (name: string, scope: string): number =>
+    servers.findIndex(
+      ({ engine }) => engine.tables.sequences.streams.get(streamKey({ name, scope })) !== undefined,
+    );
   return {
     servers,
-    clients,
+    adminToken,
     ingressUrls,
     adminUrl,
     handlers,
@@ -100,5 +125,6 @@ export async function servePartitions(t, services, settings = {}) {
     stop,
     keyIn,
     partitionOf,
+    partitionWithStream,
   };
 }

@@ -2,7 +2,7 @@
 
 import { crc32 } from "node:zlib";
 
-import { growPartitions, GrowthError, type NewPartition } from "@holdfast/engine/growth";
+import { GrowthError, RUN_FIRST } from "@holdfast/engine/growth";
 import {
   encodeSegmentHeader,
   MemoryStore,
@@ -12,8 +12,8 @@ import {
   StoreMemory,
   type RowWrite,
 } from "@holdfast/server/internals";
+import { growPartitions, type NewPartition } from "@holdfast/storage/growth";
 
-import { RUN_FIRST } from "../../../../engine/src/growth/settle.ts";
 import { MemoryRows } from "../../../../engine/src/testing/memory-rows.ts";
 import { LOG_DIRECTORY, type EngineHost } from "../engine-host.ts";
 import type { World } from "../world.ts";

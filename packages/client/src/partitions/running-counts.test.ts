@@ -4,7 +4,7 @@ import { it } from "node:test";
 import { object } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { servePartitions } from "../server/testing/partitions.ts";
+import { connectPartitions } from "../testing/partitions.ts";
 
 it("applies a new rule to the running and waiting calls of all partitions, and reports them", async (t) => {
   const started = [];
@@ -16,7 +16,7 @@ it("applies a new rule to the running and waiting calls of all partitions, and r
       await gate.promise;
     },
   });
-  const { adminUrl, ingressUrls, clients, keyIn } = await servePartitions(t, [mail]);
+  const { adminUrl, ingressUrls, clients, keyIn } = await connectPartitions(t, [mail]);
   const { limitRules } = clients[0].admin;
   const get = async (path: string) => await (await fetch(adminUrl + path)).json();
   const send = async (key: string): Promise<string> =>

@@ -3,11 +3,10 @@ import { hash } from "node:crypto";
 import { it } from "node:test";
 
 import { connect } from "@holdfast/client";
-import { streamKey } from "@holdfast/engine";
 import { event, handler, object, service, workflow } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { servePartitions } from "./testing/partitions.ts";
+import { connectPartitions } from "../testing/partitions.ts";
 
 const paid = event("paid", { key: (payment: { order: string }) => payment.order });
 const receipts = service("receipts", { send: handler({ on: paid }, async (_ctx, { order }) => order) });
@@ -24,7 +23,7 @@ const post = async (url: string, body: unknown) => {
 };
 
 it("starts the subscribers of an event in all partitions, and responds with IDs that exist", async (t) => {
-  const { clients, ingressUrls, keyIn, partitionOf, stop, start } = await servePartitions(t, [
+  const { clients, ingressUrls, keyIn, partitionOf, stop, start } = await connectPartitions(t, [
     receipts,
     order,
     till,
@@ -75,7 +74,7 @@ it("reads, shows and cancels a writer whose stream is in another partition", asy
     },
     idle: async (ctx) => await ctx.sleep("1h"),
   });
-  const { clients, ingressUrls, adminUrl, keyIn } = await servePartitions(t, [writer]);
+  const { clients, ingressUrls, adminUrl, keyIn } = await connectPartitions(t, [writer]);
   const name = keyIn(2);
   const { invocationId } = await clients[0].send(writer.write, keyIn(1), name);
   const events = clients[0].stream(name, { invocationId });
@@ -119,7 +118,7 @@ it("does not end a reader while the writer's last items are in an outbox", async
       return ctx.invocationId;
     },
   });
-  const { clients, keyIn, stop, start } = await servePartitions(t, [writer]);
+  const { clients, keyIn, stop, start } = await connectPartitions(t, [writer]);
   await stop(2);
   const invocationId = await clients[1].call(writer.write, keyIn(1), keyIn(2));
   const reading = Array.fromAsync(clients[0].stream(keyIn(2), { invocationId }));
@@ -139,7 +138,7 @@ for (const count of [0, 300])
         for (let item = 0; item < count; item++) ctx.stream(name).write(item);
       },
     });
-    const { clients, keyIn, servers } = await servePartitions(t, [writer], { "retention.journal": "0s" });
+    const { clients, keyIn, servers } = await connectPartitions(t, [writer], { "retention.journal": "0s" });
     const { invocationId } = await clients[1].send(writer.write, keyIn(1), keyIn(2));
     const waits = t.mock.method(servers[1].engine, "onCompleted");
     const reading = Array.fromAsync(clients[0].stream(keyIn(2), { invocationId }));
@@ -158,7 +157,7 @@ it("keeps the streams of different scopes apart, in the partitions of their scop
       ctx.stream("log", { scope: other }).write("other");
     },
   });
-  const { clients, keyIn, servers } = await servePartitions(t, [writer]);
+  const { clients, keyIn, partitionWithStream } = await connectPartitions(t, [writer]);
   const scopes = [keyIn(1), keyIn(2)];
   const { invocationId } = await clients[0].send(writer.write, scopes[1], { scope: scopes[0] });
   const read = async (scope: string) => {
@@ -167,12 +166,8 @@ it("keeps the streams of different scopes apart, in the partitions of their scop
     return events.map(({ value, outcome }) => value ?? outcome).join();
   };
   assert.deepEqual(await Promise.all(scopes.map(read)), ["own,succeeded", "other,succeeded"]);
-  const has =
-    (scope: string) =>
-    ({ engine }) =>
-      engine.tables.sequences.streams.get(streamKey({ name: "log", scope })) !== undefined;
   assert.deepEqual(
-    scopes.map((scope) => servers.findIndex(has(scope))),
+    scopes.map((scope) => partitionWithStream("log", scope)),
     [1, 2],
   );
 });
@@ -183,7 +178,7 @@ it("lets only the principal who started a chain of calls read a callee in anothe
     "ingress.auth": "token",
     "ingress.tokens": `ada=${hash("sha256", ada)},bob=${hash("sha256", bob)}`,
   };
-  const { ingressUrls, keyIn } = await servePartitions(t, [till], settings);
+  const { ingressUrls, keyIn } = await connectPartitions(t, [till], settings);
   const client = connect({ url: ingressUrls[0], token: ada });
   const id = await client.call(till.relay, keyIn(0), [keyIn(1), keyIn(1, "local"), keyIn(2)]);
   const statusFor = async (token: string) => {

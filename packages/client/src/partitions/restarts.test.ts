@@ -4,7 +4,7 @@ import { it } from "node:test";
 import { object, service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { servePartitions } from "./testing/partitions.ts";
+import { connectPartitions } from "../testing/partitions.ts";
 
 const post = async (url: string, body: unknown) => {
   const headers = { "content-type": "application/json" };
@@ -37,7 +37,7 @@ for (const [size, extra] of [
         return await ctx.call(bank.pay, keys[1], keys[2]);
       },
     });
-    const { adminUrl, ingressUrls, keyIn, partitionOf, servers } = await servePartitions(t, [bank, shop]);
+    const { adminUrl, ingressUrls, keyIn, partitionOf, servers } = await connectPartitions(t, [bank, shop]);
     const keys = [0, 1, 2].map((partition) => keyIn(partition));
     const resultOf = (id: string) =>
       until(() => servers[partitionOf(id)].engine.tables.invocations.get(id).result);
@@ -77,7 +77,7 @@ it("joins the finished remote callee of a call that a restart issues again", asy
       return paid;
     },
   });
-  const { adminUrl, ingressUrls, keyIn, servers } = await servePartitions(t, [bank, shop]);
+  const { adminUrl, ingressUrls, keyIn, servers } = await connectPartitions(t, [bank, shop]);
   const url = `${ingressUrls[0]}/shop/${keyIn(1)}`;
   const resultOf = (id: string) => until(() => servers[1].engine.tables.invocations.get(id).result);
   const { invocationId } = await post(`${url}/buy/send`, keyIn(2));
@@ -96,7 +96,7 @@ it("reads the remote callees of all kept calls with one request", async (t) => {
   const shop = object("shop", {
     buy: (ctx, key: string) => Promise.all(Array.from({ length: 10 }, () => ctx.call(bank.pay, key))),
   });
-  const { adminUrl, clients, keyIn, servers } = await servePartitions(t, [bank, shop]);
+  const { adminUrl, clients, keyIn, servers } = await connectPartitions(t, [bank, shop]);
   const { engine } = servers[0];
   const { invocationId: id } = await clients[0].send(shop.buy, keyIn(0), keyIn(1));
   // The journal then has the input, the calls and the IDs of their callees.

@@ -3,13 +3,10 @@ import { it } from "node:test";
 
 import { connect } from "@holdfast/client";
 import { event, object, serve, service } from "@holdfast/sdk";
-import { readLayout } from "@holdfast/storage/data-directory";
-import { growDirectory } from "@holdfast/storage/growth";
 import { freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { loadConfig } from "./config.ts";
-import { startServer } from "./server.ts";
-import { servePartitions } from "./testing/partitions.ts";
+import { growData, serveUnpartitioned } from "../../../server/src/server/testing/partitions.ts";
+import { connectPartitions } from "../testing/partitions.ts";
 
 const KEYS = ["a", "b", "c", "d", "e", "f"];
 const go = event("go", { key: (payload: { key: string }) => payload.key });
@@ -39,8 +36,7 @@ it("resumes calls, queues, groups, lists and event waits after growth", { timeou
   const data = new TemporaryDirectory();
   const handlers = await serve({ services, port: await freePort(), log: () => {} });
   t.after(() => handlers.close());
-  const config = loadConfig({ arguments: { data: data.path, "ingress.port": 0, "admin.port": 0 } });
-  const old = await startServer({ config, onLog: () => {} });
+  const old = await serveUnpartitioned(data.path);
   t.after(() => old.close());
   const client = connect({ url: old.ingressUrl, adminUrl: old.adminUrl });
   await client.admin.deployments.register({ url: handlers.url });
@@ -60,9 +56,9 @@ it("resumes calls, queues, groups, lists and event waits after growth", { timeou
   }
   await old.close();
 
-  await growDirectory(data.path, 3);
-  assert.ok(Object.keys(readLayout(data.path).exceptions).length > 0);
-  const { clients, servers } = await servePartitions(t, services, { data: data.path });
+  const [exception] = await growData(data.path, 3);
+  assert.notEqual(exception, undefined);
+  const { clients, servers } = await connectPartitions(t, services, { data: data.path });
   t.after(() => data[Symbol.dispose]());
   const [grown] = clients;
   for (const group of KEYS)
@@ -81,7 +77,6 @@ it("resumes calls, queues, groups, lists and event waits after growth", { timeou
   });
   const rows = () => servers.flatMap(({ engine }) => [...engine.tables.invocations.all()]);
   await until(() => rows().every(([, { status }]) => status === "completed"));
-  const [exception] = Object.keys(readLayout(data.path).exceptions);
   await grown.admin.invocations.restart(exception);
   assert.equal(rows().filter(([, { source }]) => source.id === exception).length, 1);
   for (const key of KEYS)

@@ -1,0 +1,29 @@
+/** Divides partitions among stores in memory. */
+import { Partition } from "../apply.ts";
+import { dividePartitions } from "../growth/grow.ts";
+import type { Layout } from "../placement.ts";
+import type { LogRecord } from "../record.ts";
+import type { RowSource } from "../tables/table.ts";
+import { Tables } from "../tables/tables.ts";
+import type { MemoryRows } from "./memory-rows.ts";
+
+/** A checkpoint, and the records after it. */
+export type OldPartition = { readonly rows: RowSource; readonly records: Iterable<LogRecord> };
+
+export function growInMemory(
+  old: Layout,
+  sources: readonly OldPartition[],
+  stores: readonly MemoryRows[],
+): Layout {
+  const replayed = sources.map(({ rows, records }) => {
+    const partition = new Partition(new Tables(rows));
+    for (const record of records) partition.apply(record);
+    return { rows, tables: partition.tables };
+  });
+  const steps = dividePartitions(old, replayed, stores);
+  for (;;) {
+    const step = steps.next();
+    if (step.done) return step.value;
+    for (const [partition, writes] of step.value) stores[partition].commit(writes);
+  }
+}

@@ -1,0 +1,46 @@
+/** Performs the I/O of a growth: reads the logs of the old partitions, and commits the rows of the new ones. */
+
+import { Partition, Tables, type Layout, type LogRecord, type RowSource } from "@holdfast/engine";
+import { dividePartitions, type ReplayedPartition } from "@holdfast/engine/growth";
+import type { CheckpointWrite } from "@holdfast/engine/packed-writes";
+
+/** A checkpoint, and the records after it. */
+export type OldPartition = {
+  readonly rows: RowSource;
+  readonly records: AsyncIterable<LogRecord> | Iterable<LogRecord>;
+};
+
+/** An empty store. */
+export type NewPartition = {
+  readonly rows: RowSource;
+  commit(writes: Iterable<CheckpointWrite>): Promise<void>;
+};
+
+/** Fills and verifies the new stores, and returns their layout. Never writes to the old ones. */
+export async function growPartitions(
+  old: Layout,
+  sources: readonly OldPartition[],
+  targets: readonly NewPartition[],
+): Promise<Layout> {
+  const replayed: ReplayedPartition[] = [];
+  for (const { rows, records } of sources) {
+    const partition = new Partition(new Tables(rows));
+    for await (const record of records) partition.apply(record);
+    replayed.push({ rows, tables: partition.tables });
+  }
+  const steps = dividePartitions(
+    old,
+    replayed,
+    targets.map(({ rows }) => rows),
+  );
+  for (;;) {
+    const step = steps.next();
+    if (step.done) return step.value;
+    await Promise.all(
+      targets.flatMap((target, partition) => {
+        const writes = step.value.get(partition);
+        return writes === undefined ? [] : [target.commit(writes)];
+      }),
+    );
+  }
+}
