@@ -29,6 +29,7 @@ export class PartitionedMember implements AsyncDisposable {
   /** The process of each partition. */
   #pids: number[] = [];
   #load: Load | undefined;
+  #isFrozen = false;
 
   constructor(options: MemberOptions) {
     this.name = options.name;
@@ -86,6 +87,7 @@ export class PartitionedMember implements AsyncDisposable {
   signal(signal: NodeJS.Signals, partition?: number): void {
     const pids =
       partition === undefined ? [this.engine.pid, ...this.#pids] : this.#pids.slice(partition, partition + 1);
+    this.#isFrozen = signal === "SIGSTOP";
     for (const pid of pids) killProcess(pid, signal);
   }
 
@@ -112,6 +114,8 @@ export class PartitionedMember implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    // A frozen process would not notice that its supervisor has exited.
+    if (this.#isFrozen) this.signal("SIGCONT");
     await this.#engines.at(-1)?.kill();
     await this.#load?.stop(0);
   }
