@@ -31,6 +31,8 @@ import { openEntries, reporting } from "./shared-log-system.ts";
 const FILE_MODE = 0o600;
 /** Contains the position at which this copy tries to store its `moved` entry. It is removed when the copy is complete. */
 const CLAIM_FILE = "copying";
+/** The name of the agreed value that identifies the copy that wrote a partition's first checkpoint. */
+const COPY_ID = "copy id";
 /** Effectively unlimited. The copy may use all disk bandwidth, because nothing else uses the data in the meantime. */
 const RATE_MAX = 1024 ** 4;
 /** The maximum number of attempts to take over the log. An attempt fails if the leader has just written to it. */
@@ -46,10 +48,18 @@ export type CopyOptions = {
   readonly onNotice: (message: string) => void;
   /** Copies a shared log although it has already moved to another directory. */
   readonly force?: boolean;
+  /** Replaces the connection to the backend in tests. */
+  readonly open?: typeof openEntries;
 };
 
-/** `placement` is set if the log is one partition of several. */
-type LogCopyOptions = CopyOptions & { readonly placement?: Placement };
+/** The additional fields are set if the log is one partition of several. */
+type LogCopyOptions = CopyOptions & {
+  readonly placement?: Placement;
+  /** Identifies a copy into a shared log across its attempts. */
+  readonly copyId?: string;
+  /** Called when the data has been loaded. The log is moved only if the result resolves. */
+  readonly beforeMove?: () => Promise<void>;
+};
 
 /** Moves one log. The caller marks the directory of a partition as moved, once all partitions have arrived. */
 export async function copyLogToShared({
@@ -57,14 +67,16 @@ export async function copyLogToShared({
   url,
   onNotice,
   placement,
+  copyId,
+  open = openEntries,
 }: LogCopyOptions): Promise<Copied> {
   if (!existsSync(join(directory, "log"))) throw invalid(`There is no data in ${directory}`);
   await using opened = new AsyncDisposableStack();
   const data = await openDataDirectory(directory, { onWarning: onNotice });
   opened.defer(() => data.close());
-  const entries = reporting(await openEntries(url, placement?.partition));
+  const entries = reporting(await open(url, placement?.partition));
   opened.defer(() => entries.close());
-  await requireEmpty(entries);
+  await claimEmpty(entries, copyId);
   const engine = await recover(data.log, data.store, placement, opened);
   await engine.checkpoint();
   const position = data.store.appliedPosition();
@@ -86,9 +98,15 @@ export async function copyLogToShared({
   return { position, bytes: backup.bytes };
 }
 
-async function requireEmpty(entries: EntryStore): Promise<void> {
+/** Removes the checkpoint of an earlier attempt, because a server may have changed the directory since then. */
+async function claimEmpty(entries: EntryStore, copyId: string | undefined): Promise<void> {
   const { first, last } = await entries.range();
-  if (last >= first || (await entries.files.list()).length > 0) throw logExists();
+  const files = await entries.files.list();
+  const isResumed =
+    copyId !== undefined && Buffer.from((await entries.recall(COPY_ID)) ?? []).toString() === copyId;
+  if (last >= first || (files.length > 0 && !isResumed)) throw logExists();
+  for (const name of files) await entries.files.remove(name);
+  if (copyId !== undefined) await entries.agree(COPY_ID, Buffer.from(copyId));
 }
 
 export function logExists(): HoldfastError {
@@ -104,10 +122,12 @@ export async function copyLogToDirectory({
   url,
   onNotice,
   placement,
+  beforeMove,
   force = false,
+  open = openEntries,
 }: LogCopyOptions): Promise<Copied> {
   await using opened = new AsyncDisposableStack();
-  const entries = reporting(await openEntries(url, placement?.partition));
+  const entries = reporting(await open(url, placement?.partition));
   opened.defer(() => entries.close());
   new NodeDisk().makeDirectory(directory);
   const lock = await lockDirectory(directory);
@@ -130,6 +150,7 @@ export async function copyLogToDirectory({
   opened.defer(() => store.close());
   const engine = await recover(log, store, placement, opened);
   requireUnmoved();
+  await beforeMove?.();
   // An earlier, interrupted copy might already have marked the log as moved.
   for (let tries = 0; !hasMoved(log); tries++) {
     for (const batch of await log.next()) engine.follow(batch);

@@ -5,10 +5,13 @@
 
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 
+import type { Layout } from "@holdfast/engine";
 import { shownAddress } from "@holdfast/protocol";
 import { forgetMoved, hasMoved, noteMoved, requireNotMoved } from "@holdfast/storage/backup";
 import {
+  partitionDirectories,
   partitionDirectory,
   readLayout,
   writeLayout,
@@ -27,13 +30,13 @@ import {
   type CopyOptions,
 } from "./log-copy.ts";
 import { openEntries, reporting } from "./shared-log-system.ts";
-import { COPIED } from "./shared-partitions.ts";
+import { COPIED, SHARED_GENERATION } from "./shared-partitions.ts";
 
 export type { Copied, CopyOptions };
 
 const FILE = { mode: 0o600, flush: true };
-/** Contains the ID of the shared log, so that an interrupted copy can resume. It is removed when the copy is complete. */
-const CLAIM_FILE = "copying-partitions";
+/** These files contain the ID of the shared log, so that an interrupted copy can resume. A complete copy removes its file. */
+const [EXPORT_FILE, IMPORT_FILE] = ["copying-to-log", "copying-from-log"];
 const GENERATION = 1;
 
 /**
@@ -41,31 +44,45 @@ const GENERATION = 1;
  * and with `config-invalid` if a log already exists at the address.
  */
 export async function copyToShared(options: CopyOptions): Promise<Copied> {
-  const { directory, url } = options;
+  const { directory, url, open = openEntries } = options;
   if (readLayout(directory) === undefined) return await copyLogToShared(options);
   await using opened = new AsyncDisposableStack();
   opened.adopt(await lockDirectory(directory), (lock) => lock.release());
   const { generation, ...layout } = readLayout(directory) as StoredLayout;
-  const base = opened.adopt(reporting(await openEntries(url)), (entries) => entries.close());
+  const base = opened.adopt(reporting(await open(url)), (entries) => entries.close());
   const places = Array.from({ length: layout.count }, (_, partition) => ({
     directory: partitionDirectory(directory, generation, partition),
     placement: { ...layout, partition },
   }));
   const copies: Copied[] = [];
   // The directory is marked only when all partitions have arrived, so a copy that finds the mark has only to finish.
-  if (!hasMoved(directory) || !isClaimed(directory, await readMarker(base))) {
+  if (!hasMoved(directory) || !isClaimed(join(directory, EXPORT_FILE), await readMarker(base))) {
     requireNotMoved(directory);
-    const marker = await putMarker(base, layout, true);
-    if (marker === undefined) throw logExists();
-    for (const place of places) copies.push(await copyLogToShared({ ...options, ...place }));
+    const copyId = await claimAddress(base, directory, layout);
+    for (const place of places) copies.push(await copyLogToShared({ ...options, ...place, copyId }));
     const key = identityKeyPath(directory);
     if (existsSync(key)) await base.agree("identity.pem", readFileSync(key));
-    writeFileSync(join(directory, CLAIM_FILE), marker.id, FILE);
   }
   for (const each of [{ directory }, ...places]) noteMoved(each.directory, shownAddress(url));
   await base.agree(COPIED, Buffer.from("yes"));
-  rmSync(join(directory, CLAIM_FILE));
+  rmSync(join(directory, EXPORT_FILE));
   return sumOf(copies, layout.count);
+}
+
+/** Returns the ID of the new shared log, or of the one that an interrupted copy of this directory has left incomplete. */
+async function claimAddress(base: EntryStore, directory: string, layout: Layout): Promise<string> {
+  const left = await readMarker(base);
+  if (
+    left?.isCopy === true &&
+    isClaimed(join(directory, EXPORT_FILE), left) &&
+    isDeepStrictEqual(left.layout, layout) &&
+    (await base.recall(COPIED)) === undefined
+  )
+    return left.id;
+  const marker = await putMarker(base, layout, true);
+  if (marker === undefined) throw logExists();
+  writeFileSync(join(directory, EXPORT_FILE), marker.id, FILE);
+  return marker.id;
 }
 
 /**
@@ -74,7 +91,9 @@ export async function copyToShared(options: CopyOptions): Promise<Copied> {
  */
 export async function copyToDirectory(options: CopyOptions): Promise<Copied> {
   await using opened = new AsyncDisposableStack();
-  const base = opened.adopt(reporting(await openEntries(options.url)), (entries) => entries.close());
+  const base = opened.adopt(reporting(await (options.open ?? openEntries)(options.url)), (entries) =>
+    entries.close(),
+  );
   const marker = await readMarker(base);
   if (marker === undefined) return await copyLogToDirectory(options);
   if (marker.isCopy && (await base.recall(COPIED)) === undefined)
@@ -94,23 +113,40 @@ async function copyPartitions(
 ): Promise<Copied> {
   const { directory, url } = options;
   const { layout } = marker;
+  // A stopped server's replicas are reused, because the backend has no checkpoints if `cluster.checkpoints` is set.
+  const generation = existsSync(partitionDirectory(directory, SHARED_GENERATION, 0))
+    ? SHARED_GENERATION
+    : GENERATION;
+  const paths = partitionDirectories(directory, { ...layout, generation });
   const hasData =
     readLayout(directory) !== undefined ||
     [
       join(directory, "log"),
       join(directory, "checkpoint.db"),
       partitionDirectory(directory, GENERATION, 0),
+      ...paths.map((path) => join(path, "log")),
     ].some((path) => existsSync(path));
-  if (hasData && !isClaimed(directory, marker))
+  if (hasData && !isClaimed(join(directory, IMPORT_FILE), marker))
     throw invalid(`${directory} already contains data`, "Choose an empty directory.");
-  writeFileSync(join(directory, CLAIM_FILE), marker.id, FILE);
+  writeFileSync(join(directory, IMPORT_FILE), marker.id, FILE);
   noteMoved(directory, shownAddress(url));
-  // The servers stop when the first log has moved, so copy the partitions concurrently.
+  const remaining = [...paths.entries()].filter(
+    ([, path]) => !existsSync(join(path, "log")) || hasMoved(path),
+  );
+  // The servers stop for good when the first log has moved, so no log moves until all partitions have been loaded.
+  const loaded = Promise.withResolvers<void>();
+  loaded.promise.catch(() => undefined);
+  let loading = remaining.length;
+  const beforeMove = (): Promise<void> => {
+    if (--loading === 0) loaded.resolve();
+    return loaded.promise;
+  };
   const results = await Promise.allSettled(
-    Array.from({ length: layout.count }, async (_, partition) => {
-      const own = partitionDirectory(directory, GENERATION, partition);
-      if (existsSync(join(own, "log")) && !hasMoved(own)) return { position: 0, bytes: 0 };
-      return await copyLogToDirectory({ ...options, directory: own, placement: { ...layout, partition } });
+    remaining.map(([partition, path]) => {
+      const placement = { ...layout, partition };
+      const copying = copyLogToDirectory({ ...options, directory: path, placement, beforeMove });
+      copying.catch(loaded.reject);
+      return copying;
     }),
   );
   const copies = results.map((result) => {
@@ -119,14 +155,13 @@ async function copyPartitions(
   });
   const key = await base.recall("identity.pem");
   if (key !== undefined) writeFileSync(identityKeyPath(directory), key, FILE);
-  writeLayout(directory, { ...layout, generation: GENERATION });
+  writeLayout(directory, { ...layout, generation });
   forgetMoved(directory);
-  rmSync(join(directory, CLAIM_FILE));
+  rmSync(join(directory, IMPORT_FILE));
   return sumOf(copies, layout.count);
 }
 
-function isClaimed(directory: string, marker: PartitionMarker | undefined): boolean {
-  const path = join(directory, CLAIM_FILE);
+function isClaimed(path: string, marker: PartitionMarker | undefined): boolean {
   return existsSync(path) && readFileSync(path, "utf8") === marker?.id;
 }
 

@@ -20,6 +20,8 @@ const PATIENCE_MS = 10_000;
 const RETRY_MS = 500;
 /** The name of the agreed value that `log copy` sets when all partitions have arrived. */
 export const COPIED = "is copied";
+/** The generation of the directories that hold copies of shared logs. New local logs start at 1. */
+export const SHARED_GENERATION = 0;
 
 /**
  * Opens a shared log and runs `check`, retrying briefly if the backend is unreachable. The backend may still be starting, or

@@ -13,11 +13,9 @@ import { identityKey, identityKeyPath } from "../invoker/identity-key.ts";
 import type { ServerLog } from "../logging/server-log.ts";
 import type { LoadedConfig } from "../server/config.ts";
 import { openOwnDirectory } from "../server/own-directory.ts";
-import { joinPartitioned } from "../server/shared-partitions.ts";
+import { joinPartitioned, SHARED_GENERATION } from "../server/shared-partitions.ts";
 import { openLayout } from "../server/stored-layout.ts";
 
-/** The generation of the directories that hold copies of shared logs. Local logs start at 1. */
-const SHARED_GENERATION = 0;
 const PORT_MAX = 65_535;
 
 export type Installation = {

@@ -61,9 +61,10 @@ export async function servePartitions(t, services, settings = {}) {
   const start = async (number: number): Promise<void> => {
     const placement = { ...layout, partition: number };
     const own = {
-      data: generation
-        ? partitionDirectory(config.values.data, generation, number)
-        : folder.file(String(number)),
+      data:
+        generation !== undefined
+          ? partitionDirectory(config.values.data, generation, number)
+          : folder.file(String(number)),
       "ingress.port": ingressPorts[number],
       "admin.port": adminPort,
     };
@@ -92,7 +93,7 @@ export async function servePartitions(t, services, settings = {}) {
   const { adminUrl } = servers[0];
   const ingressUrls = servers.map(({ ingressUrl }) => ingressUrl);
   const adminToken = config.values["admin.token"] || undefined;
-  if (!generation) {
+  if (generation === undefined) {
     const response = await fetch(`${adminUrl}/deployments`, {
       method: "POST",
       headers: {

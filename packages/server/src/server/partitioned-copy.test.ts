@@ -1,0 +1,107 @@
+import assert from "node:assert/strict";
+import { cpSync, mkdirSync } from "node:fs";
+import { it } from "node:test";
+
+import { evenLayout } from "@holdfast/engine";
+import { object } from "@holdfast/sdk";
+import { hasMoved, replaceStore } from "@holdfast/storage/backup";
+import { createLayout, partitionDirectory } from "@holdfast/storage/data-directory";
+import { EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared";
+import { TemporaryDirectory } from "@holdfast/testkit";
+
+import { EDITION } from "./cluster-server.ts";
+import { copyToDirectory, copyToShared } from "./partitioned-copy.ts";
+import { SHARED_GENERATION } from "./shared-partitions.ts";
+import { servePartitions } from "./testing/partitions.ts";
+
+const counter = object("counter", {
+  add: async (ctx) => {
+    const total = ((await ctx.state.get<number>("total")) ?? 0) + 1;
+    ctx.state.set("total", total);
+    return total;
+  },
+});
+
+/** Serves a directory, increments one counter in each partition, and returns the totals. */
+async function increment(t, data: string): Promise<number[]> {
+  const served = await servePartitions(t, [counter], { data, "partitions.count": 2 });
+  const registered = await fetch(`${served.adminUrl}/deployments`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({ url: served.handlers.url }),
+  });
+  assert.ok(registered.ok, await registered.text());
+  const totals: number[] = [];
+  for (const partition of [0, 1]) {
+    const url = `${served.ingressUrls[partition]}/counter/${served.keyIn(partition)}/add`;
+    totals.push(await (await fetch(url, { method: "POST" })).json());
+  }
+  await Promise.all([0, 1].map(served.stop));
+  return totals;
+}
+
+async function prepare(t) {
+  const folder = new TemporaryDirectory();
+  t.after(() => folder[Symbol.dispose]());
+  const source = folder.file("source");
+  createLayout(source, { ...evenLayout(2), generation: 1 });
+  await increment(t, source);
+  const [base, logs] = [new EntryMemory(), [new EntryMemory(), new EntryMemory()]];
+  const open = async (_url: string, partition?: number) => new MemoryEntries(logs[partition] ?? base);
+  const options = (directory: string) => ({ directory, url: "postgres://db/shop", open, onNotice() {} });
+  const openLogs = () =>
+    Promise.all(
+      logs.map((log) =>
+        SharedLog.open({ store: new MemoryEntries(log), writer: "server", edition: EDITION }),
+      ),
+    );
+  const lead = async (): Promise<void> => {
+    for (const log of await openLogs()) await log.lead();
+  };
+  return { folder, source, logs, options, openLogs, lead };
+}
+
+it("repeats an interrupted copy into a shared log, with the changes made since then", async (t) => {
+  const { folder, source, logs, options, lead } = await prepare(t);
+  logs[1].isStandbyAway = true;
+  await assert.rejects(copyToShared(options(source)), { name: "LogUnreachableError" });
+  logs[1].isStandbyAway = false;
+  assert.deepEqual(await increment(t, source), [2, 2]);
+  const snapshot = folder.file("snapshot");
+  cpSync(source, snapshot, { recursive: true });
+  await copyToShared(options(source));
+  assert.deepEqual([hasMoved(source), logs[0].files.size], [true, 1]);
+  await assert.rejects(copyToShared(options(snapshot)), /already exists/);
+  await lead();
+  await assert.rejects(copyToDirectory(options(snapshot)), /already contains data/);
+  await copyToDirectory(options(folder.file("back")));
+  assert.deepEqual(await increment(t, folder.file("back")), [3, 3]);
+});
+
+it("does not remove the checkpoint of another log when a copy is repeated", async (t) => {
+  const { source, logs, options } = await prepare(t);
+  logs[1].files.set("foreign", []);
+  for (const _ of [1, 2]) await assert.rejects(copyToShared(options(source)), { code: "config-invalid" });
+  assert.deepEqual([...logs[1].files.keys()], ["foreign"]);
+});
+
+it("moves no log unless all can be loaded, and uses the replicas of a stopped server", async (t) => {
+  const { folder, source, logs, options, openLogs, lead } = await prepare(t);
+  await copyToShared(options(source));
+  await lead();
+  const server = folder.file("server");
+  for (const [partition, log] of logs.entries()) {
+    const path = partitionDirectory(server, SHARED_GENERATION, partition);
+    mkdirSync(path, { recursive: true });
+    await replaceStore(new MemoryEntries(log).files.read([...log.files.keys()][0]), path);
+  }
+  // With `cluster.checkpoints`, the backend has no checkpoints.
+  logs[1].files.clear();
+  await assert.rejects(copyToDirectory(options(folder.file("empty"))), { code: "config-invalid" });
+  assert.deepEqual(
+    (await openLogs()).map(({ end }) => end.kind),
+    ["begin", "begin"],
+  );
+  await copyToDirectory(options(server));
+  assert.deepEqual(await increment(t, server), [2, 2]);
+});
