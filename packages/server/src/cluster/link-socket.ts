@@ -38,13 +38,13 @@ export class LinkSocket<Sent, Received> {
     socket.on("close", listener.onClosed);
   }
 
-  /** Sends a message. Messages sent in the same tick are flushed together. */
+  /** Sends a message. Messages are flushed together at the end of the tick, even if they come from different connections. */
   send(head: Sent, body: Uint8Array = EMPTY): void {
     const socket = this.#socket;
     if (socket.destroyed) return;
     if (socket.writableCorked === 0) {
       socket.cork();
-      process.nextTick(() => socket.uncork());
+      setImmediate(() => socket.uncork());
     }
     const text = JSON.stringify(head);
     const first = Buffer.allocUnsafe(LENGTHS_BYTES + Buffer.byteLength(text));
