@@ -35,7 +35,7 @@ export const serve: Command = defineCommand({
     partitions: {
       type: "string",
       value: "N",
-      help: "number of partitions, each of which uses its own core; default 1",
+      help: "number of partitions (preview: docs/operations/partitions.md)",
     },
     "service-url": {
       type: "string",
