@@ -297,5 +297,13 @@ test("the failing calls of other partitions count toward an outage", async (t) =
   };
   const { samples } = await check([]);
   assert.deepEqual(kinds(await check([samples])), ["poisoned note"]);
-  assert.deepEqual(kinds(await check([samples, samples])), ["failing page"]);
+  // The failures of one customer are a ticket, and those of several are an outage.
+  assert.deepEqual(kinds(await check([samples, samples])), ["failing ticket"]);
+  const ofAnotherCustomer = new Map(
+    [...samples].map(([name, sample]) => [
+      name,
+      { ...sample, failing: sample.failing.map((call) => ({ ...call, tags: { customer: "bob" } })) },
+    ]),
+  );
+  assert.deepEqual(kinds(await check([samples, ofAnotherCustomer])), ["failing page"]);
 });
