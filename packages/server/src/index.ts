@@ -75,7 +75,3 @@ export { startServer } from "./server/server.ts";
 export { LogUnreachableError } from "./server/shared-log-system.ts";
 export type { Setting } from "./server/setting-kinds.ts";
 export { environmentName, settings, type SettingKey } from "./server/settings.ts";
-export { runPartitionProcess } from "./supervisor/partition-process.ts";
-export { hasPartitions } from "./server/stored-layout.ts";
-export { PartitionStartError } from "./supervisor/supervised-partition.ts";
-export { startSupervisor, type RunningSupervisor } from "./supervisor/supervisor.ts";

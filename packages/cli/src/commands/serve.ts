@@ -3,15 +3,8 @@ import { join } from "node:path";
 
 import { connect, type RegisterDeploymentRequest } from "@holdfast/client";
 import { shownLine } from "@holdfast/protocol";
-import {
-  hasPartitions,
-  startServer,
-  startSupervisor,
-  type ClusterPart,
-  type LoadedConfig,
-  type RunningSupervisor,
-  type ServerOptions,
-} from "@holdfast/server";
+import { startServer, type ClusterPart, type LoadedConfig, type ServerOptions } from "@holdfast/server";
+import { hasPartitions, startSupervisor, type RunningSupervisor } from "@holdfast/server/partitions";
 
 import { defineCommand, type Command } from "../command.ts";
 import { failureLines, failureOf } from "../failure.ts";

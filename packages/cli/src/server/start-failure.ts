@@ -7,13 +7,13 @@ import {
   LogMovedError,
   LogUnreachableError,
   LogVersionError,
-  PartitionStartError,
   RecordVersionError,
   SHARED_LOG,
   StoreCorruptError,
   StoreFormatError,
   StoreUpgradeError,
 } from "@holdfast/server";
+import { PartitionStartError } from "@holdfast/server/partitions";
 
 import { CliError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
