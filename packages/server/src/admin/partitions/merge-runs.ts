@@ -19,6 +19,13 @@ export function mergeRuns<Place, Item>(
   compare: (a: Place, b: Place) => number,
   cursorOf: (place: Place) => string,
 ): Page<Item> {
+  const pageOf = (run: Run<Place, Item>): Page<Item> => {
+    const items = run.rows.flatMap((row) => row.items);
+    return run.end === undefined ? { items } : { items, nextCursor: cursorOf(run.end) };
+  };
+  const [only, other] = runs;
+  // A single run is already a page. Sorting it again could drop rows, because the store orders some keys differently.
+  if (only !== undefined && other === undefined) return pageOf(only);
   // The merged list is complete only up to the earliest end.
   const [end] = runs.flatMap((run) => (run.end === undefined ? [] : [run.end])).toSorted(compare);
   const complete = runs
@@ -28,13 +35,10 @@ export function mergeRuns<Place, Item>(
   let bytes = 0;
   const shown = complete.slice(0, limit).filter(({ items }) => {
     const fits = bytes < PAGE_BYTES_MAX;
-    // A single run already fits.
-    if (fits && runs.length > 1) bytes += JSON.stringify(items).length;
+    if (fits) bytes += JSON.stringify(items).length;
     return fits;
   });
-  const next = shown.length < complete.length ? shown.at(-1)?.place : end;
-  const items = shown.flatMap((row) => row.items);
-  return next === undefined ? { items } : { items, nextCursor: cursorOf(next) };
+  return pageOf({ rows: shown, end: shown.length < complete.length ? shown.at(-1)?.place : end });
 }
 
 /** Merges runs whose positions are strings, which also serve as cursors. */

@@ -5,7 +5,7 @@ import { object, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { partitionedAdmin } from "../testing/partitioned-admin.ts";
-import { mergeByText } from "./merge-runs.ts";
+import { mergeByText, mergePages } from "./merge-runs.ts";
 
 const box = object("box", {
   put: async (ctx) => ctx.state.set("n", 1),
@@ -26,6 +26,13 @@ it("does not pass the end of a partition whose page is short", () => {
     { rows: [], end: "b" },
   ];
   assert.deepEqual(mergeByText(runs, 10), { items: ["a"], nextCursor: "b" });
+});
+
+it("keeps the page of the only partition unchanged", () => {
+  // SQLite sorts by UTF-8 bytes, so it returns these keys in the opposite order from a JavaScript comparison.
+  const items = ["a\uFF01", "a\u{1F600}"];
+  for (const page of [{ items }, { items, nextCursor: items[1] }])
+    assert.deepEqual(mergePages([page], 2, String), page);
 });
 
 it("merges lists, counts, failures and search results", async (t) => {
