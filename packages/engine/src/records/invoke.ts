@@ -19,13 +19,14 @@ export function invoke(fold: Fold, record: InvokeRecord): Outcome {
   const target = resolveTarget(fold, service, handler, key, record.target);
   if (isRefusal(target)) return { ok: false, ...target };
   if ((target.kind === "run") !== (record.target.kind === "run")) return refuseChangedKind(target);
+  const call = { ...record, target };
   const replyTo = record.extras?.replyTo;
   const misplaced =
     (replyTo === undefined ? refuseMisplaced(fold.tables, record.id) : undefined) ??
-    refuseSplitGroup(fold.tables, { ...record, target });
+    refuseSplitGroup(fold.tables, call);
   if (misplaced !== undefined) return { ok: false, ...misplaced };
-  if (replyTo !== undefined) return forward(fold, { ...record, target }, replyTo);
-  const submitted = submit(fold, { ...record, target });
+  if (replyTo !== undefined) return forward(fold, call, replyTo);
+  const submitted = submit(fold, call);
   if (submitted.kind === "refused") return { ok: false, ...submitted.refusal };
   const { row } = submitted;
   if (submitted.kind === "created") return { ok: true, detail: { id: row.id, existed: false } };
