@@ -164,6 +164,26 @@ it("checks the invocations of another partition when their code is replaced unde
   );
 });
 
+it("checks the invocations of another partition when the replacement adds a first service", async (t) => {
+  const { ok, begin, register } = await world(t);
+  const [audit, billing] = ["audit", "billing"].map((name) => object(name, { get: async () => 1 }));
+  const options = { port: await freePort(), log: () => {} };
+  let handlers = await serve({ ...options, services: [billing, shop({ step: "a" })] });
+  t.after(() => handlers.close());
+  await register(handlers.url);
+  const id = await begin(2, "a");
+  await ok("GET", "/deployments/unserved");
+  await handlers.close();
+  // The first service has release 1 both before and after the replacement.
+  handlers = await serve({ ...options, services: [audit, billing, shop({ step: "b" })] });
+  await ok("POST", "/deployments", { url: handlers.url, force: true });
+  const { groups } = await ok("GET", "/deployments/unserved");
+  assert.deepEqual(
+    groups.map(({ cause, invocations }) => [cause, invocations[0].id]),
+    [["replaced", id]],
+  );
+});
+
 it("restarts the failures that a rollback lists, together with their remote callees", async (t) => {
   const { ok, begin, handlersOf, register, rowOf, keyIn, servers } = await world(t);
   await begin(1, "q", "quick");

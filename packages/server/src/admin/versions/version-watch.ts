@@ -94,7 +94,7 @@ export class VersionWatch {
   #registered: string | undefined = undefined;
   /** Deployments whose code may have been replaced, and whose invocations have not been checked against it yet. */
   readonly #replaced = new Set<string>();
-  /** The release number of each deployment when they were last compared. Undefined if there is only one partition. */
+  /** The release numbers at the last comparison, by deployment and service. Undefined if there is only one partition. */
   #releases: Map<string, number> | undefined;
   #places: readonly Place[] = [];
   readonly #unfit = new Map<string, Unfit>();
@@ -226,13 +226,18 @@ export class VersionWatch {
     if (tables.partitions.placement === undefined) return;
     const before = this.#releases;
     this.#releases = new Map();
-    for (const { id, manifest } of allDeployments(tables)) {
-      const history = releaseHistory(tables, manifest.services[0]?.name ?? "");
-      const [first, last] = [history?.releases.find((one) => one.deployment === id), releaseOn(history, id)];
-      if (last === undefined) continue;
-      this.#releases.set(id, last.number);
-      if (before !== undefined && (before.get(id) ?? first?.number) !== last.number) this.codeReplaced(id);
-    }
+    // Each service numbers its own releases, and a replacement can add, remove or reorder services.
+    for (const { id, manifest } of allDeployments(tables))
+      for (const { name } of manifest.services) {
+        const history = releaseHistory(tables, name);
+        const last = releaseOn(history, id);
+        if (last === undefined) continue;
+        const key = `${id} ${name}`;
+        this.#releases.set(key, last.number);
+        if (before === undefined) continue;
+        const known = before.get(key) ?? history?.releases.find((one) => one.deployment === id)?.number;
+        if (known !== last.number) this.codeReplaced(id);
+      }
   }
 
   async #doRound(): Promise<void> {
