@@ -1,7 +1,7 @@
 /** A cluster server with several partitions, and the clients that connect to it. */
 import { readFileSync, rmSync } from "node:fs";
 
-import { EngineProcess, killProcess, until } from "@holdfast/testkit";
+import { EngineProcess, isRunning, killProcess, until } from "@holdfast/testkit";
 
 import type { Load } from "../workload/load.ts";
 import type { Trial } from "../workload/trial.ts";
@@ -30,6 +30,7 @@ export class PartitionedMember implements AsyncDisposable {
   #pids: number[] = [];
   #load: Load | undefined;
   #isFrozen = false;
+  #restartsAtFault = 0;
 
   constructor(options: MemberOptions) {
     this.name = options.name;
@@ -88,15 +89,30 @@ export class PartitionedMember implements AsyncDisposable {
     const pids =
       partition === undefined ? [this.engine.pid, ...this.#pids] : this.#pids.slice(partition, partition + 1);
     this.#isFrozen = signal === "SIGSTOP";
+    if (signal !== "SIGCONT") this.#restartsAtFault = this.#restarts();
     for (const pid of pids) killProcess(pid, signal);
   }
 
   /** Kills the process of a partition, and waits until its replacement is ready. */
   async killPartition(partition: number): Promise<void> {
-    const restarts = (): number => this.engine.output.split("partition-restarted").length;
-    const before = restarts();
     this.signal("SIGKILL", partition);
-    await until(() => restarts() > before, `partition ${partition} of ${this.name} to restart`, PATIENCE);
+    await this.#awaitReplacement(partition);
+  }
+
+  /** Ends a freeze. If it has lasted too long, the supervisor has killed the process. */
+  async resume(partition?: number): Promise<void> {
+    this.signal("SIGCONT", partition);
+    if (partition !== undefined && !this.#pids.slice(partition, partition + 1).every(isRunning))
+      await this.#awaitReplacement(partition);
+  }
+
+  #restarts(): number {
+    return this.engine.output.split("partition-restarted").length;
+  }
+
+  async #awaitReplacement(partition: number): Promise<void> {
+    const isReplaced = (): boolean => this.#restarts() > this.#restartsAtFault;
+    await until(isReplaced, `partition ${partition} of ${this.name} to restart`, PATIENCE);
     const { pid } = this.engine;
     const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").trim().split(" ").map(Number);
     const [fresh, ...more] = children.filter((child) => !this.#pids.includes(child));

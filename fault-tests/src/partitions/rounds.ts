@@ -136,7 +136,7 @@ class Cluster {
       // The old leader resumes only when another server has replaced it and is serving callers.
       await this.#leaderOf(partition, others);
       await Promise.any(others.map((member) => member.answers()));
-      leader.signal("SIGCONT", frozen);
+      await leader.resume(frozen);
     }
     this.faults += 1;
     this.counts[fault] = (this.counts[fault] ?? 0) + 1;

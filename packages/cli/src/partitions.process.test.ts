@@ -8,7 +8,10 @@ import { object, service, workflow } from "@holdfast/sdk";
 import { EngineProcess, isRunning, killProcess, TemporaryDirectory, until } from "@holdfast/testkit";
 import { z } from "zod";
 
+import { commandsWith } from "./testing/command-harness.ts";
 import { partitionedServer } from "./testing/partitioned-server.ts";
+
+const { run } = commandsWith();
 
 const counter = object("counter", {
   add: async (ctx, amount: number) => {
@@ -102,6 +105,18 @@ test("calls across partitions take effect once while partitions and the supervis
   assert.deepEqual(next.partitionPids.filter(isRunning), []);
 });
 
+test("a frozen process is replaced, and the request that was forwarded to it completes", async (t) => {
+  const { server, keyIn } = await partitionedServer(t, SERVICES, { "partitions.count": 2 });
+  const [responsive, frozen] = server.partitionPids;
+  t.after(() => isRunning(frozen) && killProcess(frozen, "SIGKILL"));
+  killProcess(frozen, "SIGSTOP");
+  // At most one of the two connections is passed to the frozen process.
+  const totals = await Promise.all([1, 2].map(() => post(server, `/counter/${keyIn(1)}/add`, 1)));
+  assert.deepEqual(new Set(totals), new Set([1, 2]));
+  await until(() => server.output.includes("Partition 1 has not responded for 15 seconds"));
+  assert.deepEqual([isRunning(responsive), isRunning(frozen)], [true, false]);
+});
+
 test("a server does not start on data with another layout", async (t) => {
   const { server, start, data } = await partitionedServer(t, SERVICES, { "partitions.count": 2 });
   await assert.rejects(start(), ({ output }) => output.includes("directory-locked"));
@@ -120,6 +135,10 @@ test("a server does not start on data with another layout", async (t) => {
     ({ output }) => output.includes("has 1 partition"),
   );
   rmSync(join(data, "partitions-1", "1"), { recursive: true });
+  assert.match(
+    (await run("doctor", data)).stdout,
+    /holdfast doctor\. Always restore all partitions together/,
+  );
   cpSync(other.path, join(data, "partitions-1", "1"), { recursive: true });
   await assert.rejects(start(), ({ output }) => output.includes("Partition 1: The data has one partition"));
 });

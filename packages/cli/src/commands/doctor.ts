@@ -90,7 +90,7 @@ function show(report: DataDirectoryReport, out: Output): void {
     out.print("The files may change during the check, so this result is unreliable and any problem");
     out.print("below may be spurious. Stop that process and run the check again, or check a copy.");
   }
-  if (problems.length > 0) showProblems(problems, inUseBy !== undefined, out);
+  if (problems.length > 0) showProblems(report, out);
   else if (inUseBy === undefined) {
     out.print(out.paint("green", "No data was lost: every invocation is accounted for."));
   }
@@ -108,7 +108,7 @@ function fileFields(
   ];
 }
 
-function showProblems(problems: readonly string[], isInUse: boolean, out: Output): void {
+function showProblems({ problems, inUseBy, partitions }: DataDirectoryReport, out: Output): void {
   const count = problems.length === 1 ? "1 problem" : `${problems.length} problems`;
   out.print(out.paint("red", `${count}:`));
   for (const [index, problem] of problems.slice(0, PROBLEMS_SHOWN).entries()) {
@@ -116,14 +116,16 @@ function showProblems(problems: readonly string[], isInUse: boolean, out: Output
   }
   if (problems.length > PROBLEMS_SHOWN)
     out.print(`  … and ${problems.length - PROBLEMS_SHOWN} more (use --json to list all)`);
-  if (isInUse) return;
+  if (inUseBy !== undefined) return;
   out.print();
   out.print("Suggested fix:");
   out.print("  1. Copy the directory before you do anything else. This check did not modify it.");
   out.print("  2. If the disk has reported errors, replace it.");
-  out.print(
-    "  3. Restore the newest backup that passes holdfast doctor. `holdfast serve` does not start with a damaged log.",
-  );
+  const advice =
+    partitions === undefined
+      ? "`holdfast serve` does not start with a damaged log."
+      : "Always restore all partitions together.";
+  out.print(`  3. Restore the newest backup that passes holdfast doctor. ${advice}`);
 }
 
 function checkpointText({ exists, appliedPosition, damage }: DataDirectoryReport["store"]): string {

@@ -80,6 +80,8 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
         return peers?.watchOf(message.partition).interrupt();
       case "rest":
         return rest?.();
+      case "ping":
+        return tell({ kind: "pong" });
       case "stop":
         return stopping.resolve();
     }

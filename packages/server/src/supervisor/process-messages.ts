@@ -30,6 +30,8 @@ export type ToProcess =
   | { readonly kind: "address"; readonly partition: number; readonly node: Node }
   | { readonly kind: "silent"; readonly partition: number }
   | { readonly kind: "rest" }
+  /** The process responds with `pong`. */
+  | { readonly kind: "ping" }
   | { readonly kind: "stop" };
 
 /** The reason why a process could not start or continue, as the command line reports it. */
@@ -47,6 +49,7 @@ export type FromProcess =
   | { readonly kind: "listening" }
   | { readonly kind: "ready"; readonly recovery: Recovery }
   | { readonly kind: "accepted" }
+  | { readonly kind: "pong" }
   | ({ readonly kind: "leader" } & PartitionLeader)
   | { readonly kind: "notice"; readonly notice: Notice }
   | { readonly kind: "log"; readonly line: LogLine }

@@ -1,8 +1,9 @@
-/** The supervisor's handle to one partition. It starts the partition's process, and replaces a process that exits. */
+/** The supervisor's handle to one partition. It starts the partition's process, and replaces a process that exits or hangs. */
 
 import { spawn, type ChildProcess } from "node:child_process";
 import type { Socket } from "node:net";
 
+import { systemClock } from "../base/clock.ts";
 import { EXIT_SOFTWARE_ERROR } from "../base/process-life.ts";
 import type { Node } from "../cluster/node.ts";
 import type { PartitionLeader } from "../cluster/partition-peers.ts";
@@ -10,6 +11,7 @@ import type { LogLine } from "../logging/log-line.ts";
 import type { ServerLog } from "../logging/server-log.ts";
 import type { Recovery } from "../partition/processor.ts";
 import type { Notice } from "../server/partition-host.ts";
+import { MISSED_PINGS_MAX, PingWatch } from "./ping-watch.ts";
 import type { FromProcess, Port, ProcessFailure, StartMessage, ToProcess } from "./process-messages.ts";
 
 /** The delay before a restart doubles from the first value to the second, until a process has run for the third, in ms. */
@@ -61,6 +63,8 @@ export class SupervisedPartition {
   #epoch = 0;
   #restartMs = RESTART_MS_MIN;
   #restart: NodeJS.Timeout | undefined;
+  /** Runs from when the process is ready until it exits, which includes a graceful stop. */
+  #pings: PingWatch | undefined;
   /** Ends the handover of a connection. Only one is in progress, so that a frozen process holds up only one client. */
   #endHandover: ((isAccepted: boolean) => void) | undefined;
 
@@ -164,6 +168,11 @@ export class SupervisedPartition {
         return parts.onFree();
       case "ready":
         this.#phase = "ready";
+        this.#pings = new PingWatch(
+          systemClock,
+          () => this.tell({ kind: "ping" }),
+          () => this.#killUnresponsive(),
+        );
         if (this.#hasBeenReady) this.#write("info", "partition-restarted", "is ready again");
         this.#hasBeenReady = true;
         this.#starting.resolve(message.recovery);
@@ -171,6 +180,8 @@ export class SupervisedPartition {
       case "accepted":
         this.#endHandover?.(true);
         return parts.onFree();
+      case "pong":
+        return this.#pings?.onResponse();
       case "leader":
         return this.learn(message);
       case "notice":
@@ -180,7 +191,14 @@ export class SupervisedPartition {
     }
   }
 
+  #killUnresponsive(): void {
+    const text = `has not responded for ${MISSED_PINGS_MAX} seconds, so its process is being killed`;
+    this.#write("error", "partition-unresponsive", text);
+    this.#child?.kill("SIGKILL");
+  }
+
   #onExit(failure: ProcessFailure): void {
+    this.#pings?.close();
     this.#child = undefined;
     this.#phase = "spawned";
     if (this.isLeading) this.leader = { ...this.leader, leader: undefined };

@@ -1,0 +1,29 @@
+/** Detects a process that has stopped responding. */
+
+import type { Clock } from "../base/clock.ts";
+
+const PING_MS = 1_000;
+export const MISSED_PINGS_MAX = 15;
+
+/** Counts pings and not elapsed time, so that a pause of the supervisor or of the whole machine counts as only one ping. */
+export class PingWatch {
+  #missed = 0;
+  #cancel: () => void;
+
+  constructor(clock: Clock, ping: () => void, onUnresponsive: () => void) {
+    const tick = (): void => {
+      if (this.#missed++ === MISSED_PINGS_MAX) return onUnresponsive();
+      ping();
+      this.#cancel = clock.after(PING_MS, tick);
+    };
+    this.#cancel = clock.after(PING_MS, tick);
+  }
+
+  onResponse(): void {
+    this.#missed = 0;
+  }
+
+  close(): void {
+    this.#cancel();
+  }
+}
