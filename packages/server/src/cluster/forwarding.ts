@@ -150,14 +150,11 @@ async function forward(
    */
   let mayBeAccepted = false;
   const notReady = (reason: string): HoldfastError =>
-    mayBeAccepted ? lostAnswer() : new HoldfastError("not-ready", { reason });
+    mayBeAccepted ? lostAnswer() : noLeader(reason, partition);
   while (!request.isOver) {
     const lead = await watch.next(PATIENCE_MS, after);
     if (request.isOver || res.destroyed) return;
-    if (lead === undefined)
-      throw notReady(
-        partition === undefined ? "the cluster has no leader" : `partition ${partition} is unavailable`,
-      );
+    if (lead === undefined) throw notReady("the cluster has no leader");
     const answer = await attempt(lead, request, { ...origin, isRepeated }, until);
     if (answer === "unreachable") {
       if (clock.elapsed() >= until) throw notReady(outOfReach(lead.node));
@@ -190,6 +187,13 @@ function canRetry(
   // The errors of Restate's admin API have no code, so any of them can be an unknown outcome.
   if (isAdminWrite && (refusal === undefined || refusal === "outcome-unknown")) return false;
   return isUnavailable || (mayBeAccepted && PASSING.has(refusal ?? ""));
+}
+
+/** With several partitions, the others still accept work, and the addresses of their processes are internal. */
+function noLeader(reason: string, partition: number | undefined): HoldfastError {
+  if (partition === undefined) return new HoldfastError("not-ready", { reason });
+  const message = `Partition ${partition} is unavailable`;
+  return new HoldfastError("not-ready", { reason: `partition ${partition} is unavailable` }, { message });
 }
 
 function lostAnswer(): HoldfastError {

@@ -31,6 +31,8 @@ export type IngressSettings = {
   readonly streamReaders?: StreamReaders;
   /** The handlers that forward a request to each partition, if there are several. */
   readonly partitions?: readonly HttpHandler[] | undefined;
+  /** Returns true if the leader of a partition is known. */
+  readonly hasLeader?: (partition: number) => boolean;
 };
 
 /** The default limits on the contents of one call. */

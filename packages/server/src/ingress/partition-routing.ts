@@ -46,10 +46,20 @@ export function forwardCall(
   const read = typeof text === "string" ? readQueueText(text) : undefined;
   // Invalid options are rejected later.
   const queueing = typeof read === "string" ? undefined : read;
-  const requestId = req.forwarded?.requestId ?? newRequestId();
   const place = placeOfCall(tables, { service, handler: handler.name, key, scope, idempotencyKey, queueing });
-  const owner = tables.partitions.remoteOwnerAt(place ?? (mode === "send" ? requestId : undefined));
+  const isSpread = place === undefined && mode === "send";
+  const requestId = req.forwarded?.requestId ?? (isSpread ? availableRequestId(context) : newRequestId());
+  const owner = tables.partitions.remoteOwnerAt(isSpread ? requestId : place);
   return forwardTo(exchange, owner, { requestId, delivery });
+}
+
+/** Returns a new request ID that belongs to this partition, or to one whose leader is known. */
+function availableRequestId({ engine, settings }: Exchange["context"]): string {
+  for (;;) {
+    const id = newRequestId();
+    const owner = engine.tables.partitions.remoteOwnerAt(id);
+    if (owner === undefined || settings.hasLeader?.(owner) !== false) return id;
+  }
 }
 
 export function forwardTo(

@@ -6,6 +6,7 @@ import { HoldfastError } from "@holdfast/protocol";
 import { object, service, workflow } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
+import { LeaderWatch } from "../cluster/leader-watch.ts";
 import { servePartitions } from "./testing/partitions.ts";
 
 const list = object("list", {
@@ -110,6 +111,21 @@ it("keeps a call where it arrives, and a group in one partition", async (t) => {
   assert.equal(new Set(await ownersOf(queue)).size, 1);
   const both = await post(`${ingressUrls[0]}/plain/id/send`, null, { ...queue, "idempotency-key": "once" });
   assert.match(both.message, /cannot have both/);
+});
+
+it("spreads sends only over the partitions that have a leader", async (t) => {
+  const { ingressUrls, partitionOf, stop } = await servePartitions(t, SERVICES);
+  await stop(2);
+  const sent = await Promise.all(Array.from({ length: 40 }, () => post(`${ingressUrls[0]}/plain/id/send`)));
+  assert.deepEqual(new Set(sent.map(({ invocationId }) => partitionOf(invocationId))), new Set([0, 1]));
+});
+
+it("names an unavailable partition in the rejection, but not its address", async (t) => {
+  const { ingressUrls, keyIn, stop } = await servePartitions(t, SERVICES, { "partitions.count": 2 });
+  await stop(1);
+  t.mock.method(LeaderWatch.prototype, "next", async () => undefined, { times: 1 });
+  const { error, message } = await post(`${ingressUrls[0]}/list/${keyIn(1)}/add`);
+  assert.deepEqual([error, message], ["not-ready", "Partition 1 is unavailable"]);
 });
 
 it("calls procedures in all partitions, and passes on their errors", async (t) => {

@@ -117,6 +117,7 @@ export async function serveEngine(
       streamReaders,
       isBackend: backendsOf(config.values),
       partitions: forwardersOf(parts, "ingress"),
+      hasLeader: (partition) => parts.peers?.watchOf(partition).lead !== undefined,
     },
     log.defect,
   );
