@@ -116,7 +116,10 @@ export type Incident = {
   readonly cause?: string;
   /** What will happen if no action is taken. */
   readonly outlook?: string;
-  /** The number of affected invocations, including those that they block. For a schedule, the number of affected occurrences. */
+  /**
+   * The number of affected invocations, including those that they block in the same partition. For a schedule, the number of
+   * affected occurrences.
+   */
   readonly calls: number;
   /** The first 200 invocations that need manual repair. Only for failed undo steps. */
   readonly invocations?: readonly string[];

@@ -54,14 +54,10 @@ function combine(identity: string, parts: readonly Part[]): Finding {
   const example = findings.find(({ impact }) => impact !== undefined)?.impact;
   const affected = findings.filter((finding) => finding.calls > 0).length;
   const total = `${counted(calls, "call is", "calls are")} affected in ${counted(partitions.length, "partition")}`;
-  // The titles of these kinds include the count of one partition.
-  const state = worst.kind === "poisoned" ? "failing" : worst.kind === "paused-runs" ? "paused" : undefined;
   return {
     ...kept,
     ...(isSameState && ownState && { state: ownState }),
-    ...(state && {
-      title: `Calls to ${worst.service}/${worst.handler} have been ${state} since ${sentenceTime(since)}`,
-    }),
+    ...(ownState?.stopped && { title: stoppedTitle(worst, findings, since) }),
     ...(example && { impact: affected > 1 ? `${total} (in one of them: ${example})` : example }),
     ...(firstFailureAt !== undefined && { firstFailureAt }),
     ...(invocations.length > 0 && { invocations }),
@@ -77,6 +73,35 @@ function combine(identity: string, parts: readonly Part[]): Finding {
     ),
     actions: combineActions(findings),
   };
+}
+
+/** Replaces a title that includes the count of one partition. */
+function stoppedTitle(
+  { kind, service, handler }: Finding,
+  findings: readonly Finding[],
+  since: number,
+): string {
+  const parts = findings.flatMap(({ state }) => state?.stopped ?? []);
+  const count = parts.reduce((sum, part) => sum + part.count, 0);
+  const pauses = parts.flatMap(({ pausedAt }) => pausedAt ?? []);
+  const state =
+    pauses.length < parts.length
+      ? `failing since ${sentenceTime(since)}`
+      : `paused${kind === "poisoned" ? " by an error" : ""} since ${sentenceTime(Math.min(...pauses))}`;
+  return `${counted(count, "call")} to ${service}/${handler} have been ${state}`;
+}
+
+/** Says so in the impact of each finding that omits blocked callers. See `Sharing.awaitedRemotely`. */
+export function withLowerBounds(
+  findings: readonly Finding[],
+  awaitedRemotely: ReadonlySet<string>,
+): Finding[] {
+  const note = "blocked callers in other partitions are not counted, so these numbers are lower bounds";
+  return findings.map((finding) =>
+    finding.impact !== undefined && finding.callIds?.some((id) => awaitedRemotely.has(id)) === true
+      ? { ...finding, impact: `${finding.impact}; ${note}` }
+      : finding,
+  );
 }
 
 /**

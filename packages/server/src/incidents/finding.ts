@@ -35,6 +35,8 @@ export type DetectorState = {
   readonly missed?: readonly MissedRange[];
   /** True if the finding is only about completed invocations. */
   readonly isFinal?: true;
+  /** With several partitions, the number of calls in the title, and the time of the first pause if all of them are paused. */
+  readonly stopped?: { readonly count: number; readonly pausedAt?: number };
 };
 
 /** A cause of an incident. If a new cause appears after the incident was announced, another alert is sent. */

@@ -77,6 +77,9 @@ const state = object<DetectorState>({
     ),
   ),
   isFinal: flag,
+  stopped: optional(
+    object<{ count: number; pausedAt?: number }>({ count: number, pausedAt: optional(number) }),
+  ),
 });
 
 const finding = object<StoredFinding>({

@@ -4,9 +4,8 @@ import { HoldfastError } from "@holdfast/protocol";
 
 import type { Engine } from "../engine/engine.ts";
 import { partitionNumbers, runJob, tryEverywhere } from "../engine/partition-jobs.ts";
-import { combineFindings, withoutPassedOn, withRemoteCauses } from "./combine-findings.ts";
+import { combineFindings, withLowerBounds, withoutPassedOn, withRemoteCauses } from "./combine-findings.ts";
 import type { FindingSource, TakeFindings } from "./detectors.ts";
-import type { Finding } from "./finding.ts";
 import type { Ledger } from "./ledger.ts";
 import { ACKNOWLEDGE, FINDINGS, type CheckRequest, type PartitionReport } from "./partition-findings.ts";
 import { problemIdentity, unavailableFinding } from "./surroundings.ts";
@@ -42,7 +41,8 @@ export class MergedFindings implements FindingSource {
     const implied = unavailable.map((partition) =>
       problemIdentity({ code: "partition-outbox-stuck", partition }),
     );
-    const findings: Finding[] = withRemoteCauses([...own, ...deadlocks], waits).filter(
+    const awaitedRemotely = new Set(reports.flatMap((report) => [...(report?.awaitedRemotely ?? [])]));
+    const findings = withRemoteCauses([...withLowerBounds(own, awaitedRemotely), ...deadlocks], waits).filter(
       ({ identity }) => !implied.includes(identity),
     );
     if (unavailable.length > 0) {

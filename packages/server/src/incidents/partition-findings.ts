@@ -19,7 +19,7 @@ export type CheckRequest = {
   readonly acknowledged: ReadonlyMap<string, number>;
   readonly elsewhere: Sharing["elsewhere"];
 };
-export type PartitionReport = Pick<Sharing, "failing" | "failedAt"> & {
+export type PartitionReport = Pick<Sharing, "failing" | "failedAt" | "awaitedRemotely"> & {
   readonly findings: readonly Finding[];
   /** The starting points for the deadlock search. */
   readonly waiting: readonly string[];
@@ -73,6 +73,7 @@ export class PartitionFindings {
       elsewhere,
       failing: new Map<string, FailingSample>(),
       failedAt: new Map<string, string>(),
+      awaitedRemotely: new Set<string>(),
     };
     const take = await this.#detectors.check(ledger, () => new Survey(engine, known, sharing));
     const waiting = await this.#sample.next(engine);
@@ -84,6 +85,7 @@ export class PartitionFindings {
       waiting,
       failing: sharing.failing,
       failedAt: sharing.failedAt,
+      awaitedRemotely: sharing.awaitedRemotely,
     };
   }
 

@@ -308,6 +308,7 @@ async function fewFail(
     ...handler,
     since,
     title: `${counted(count, "call")} to ${nameOf(handler)} ${count === 1 ? "has" : "have"} been ${state}${suffix}`,
+    ...(survey.sharing && { state: { stopped: { count, ...(calls.every(isAbandoned) && { pausedAt }) } } }),
     impact: who + behind,
     cause: mayCrash
       ? `${first.id} lost its connection in several consecutive attempts. The call may be crashing the handler process, which also interrupts other calls`
@@ -443,6 +444,7 @@ async function pausedRuns(
     ...handler,
     since,
     title: `${counted(count, "call")} to ${nameOf(handler)} ${count === 1 ? "has" : "have"} been paused since ${sentenceTime(since)}`,
+    ...(survey.sharing && { state: { stopped: { count, pausedAt: since } } }),
     impact: who + behind,
     outlook: "A paused call waits until you resume or cancel it",
     ...hit,

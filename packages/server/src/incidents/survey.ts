@@ -73,6 +73,8 @@ export type Sharing = {
   readonly elsewhere: ReadonlyArray<ReadonlyMap<string, FailingSample>>;
   /** For each finding about permanent failures, by identity, the command at which most calls failed. */
   readonly failedAt: Map<string, string>;
+  /** The IDs of the affected invocations that block a caller in another partition. */
+  readonly awaitedRemotely: Set<string>;
 };
 
 export class Survey {
@@ -156,6 +158,10 @@ export class Survey {
   async hit(own: readonly Seen[], list: Readonly<Record<string, string>>, unread = 0): Promise<Hit> {
     for (const { id } of own) this.explained.add(id);
     const { callers, isWhole } = await this.#callersOf(own);
+    const isRemote = (id: string): boolean => this.engine.tables.partitions.remoteOwnerOf(id) !== undefined;
+    if (this.sharing !== undefined)
+      for (const one of [...own, ...callers])
+        if (one.callers.some(isRemote)) this.sharing.awaitedRemotely.add(one.id);
     const waiting = new Map<string, number>();
     const add = (service: string, count: number): void =>
       void (count > 0 && waiting.set(service, (waiting.get(service) ?? 0) + count));

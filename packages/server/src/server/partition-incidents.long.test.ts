@@ -18,6 +18,10 @@ const node = object("node", {
   attach: async (ctx, id: string) => await ctx.attach(id),
   sendAndAttach: async (ctx, key: string) =>
     await ctx.attach(await ctx.send(node.attach, key, ctx.invocationId)),
+  stuck: withOptions({ retry: { attempts: 1, whenExhausted: "pause" } }, async () => {
+    throw new Error("the bank is down");
+  }),
+  callStuck: async (ctx, key: string) => await ctx.call(node.stuck, key),
   broken: async () => {
     throw new Error("the bank is down");
   },
@@ -106,6 +110,21 @@ it("reports one incident for calls that fail in several partitions, and keeps it
   const open = await openWhen((all) => all.length > 1);
   assert.deepEqual([open[0].title, open[0].severity], ["Partitions 1, 2 are not responding", "page"]);
   assert.ok(open.some(({ id }) => id === incident.id));
+});
+
+it("counts the paused calls of all partitions in the title, and says that remote callers are omitted", async (t) => {
+  const { begin, keyIn, openWhen } = await world(t);
+  await begin(1, "a", "stuck");
+  await begin(2, "caller", "callStuck", keyIn(2, "a"));
+  const pausedWhen = async (count: number) => {
+    const isPaused = ({ title }) =>
+      title.startsWith(`${count} calls to node/stuck have been paused by an error`);
+    return (await openWhen((all) => all.some(isPaused))).find(isPaused);
+  };
+  const exact = await pausedWhen(2);
+  assert.deepEqual([exact.calls, exact.impact.includes("lower bounds")], [3, false]);
+  await begin(0, "caller", "callStuck", keyIn(1, "b"));
+  assert.match((await pausedWhen(3)).impact, /callers in other partitions are not counted/);
 });
 
 it("rates a handler's failures by the successes and the customers of all partitions", async (t) => {
