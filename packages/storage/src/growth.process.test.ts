@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { cpSync, readdirSync } from "node:fs";
+import { cpSync, readdirSync, statSync } from "node:fs";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
@@ -31,6 +31,20 @@ for (const name of ["3-busy", "5", "6-timed"])
       [true, true, true, true],
     );
   });
+
+test("the estimate includes the log, and is not made for a directory that is in use", async (t) => {
+  using data = new TemporaryDirectory();
+  cpSync(`${FIXTURES}data-format-3-busy`, data.path, { recursive: true });
+  const sizeOf = (name: string) => statSync(data.file(name), { throwIfNoEntry: false })?.size ?? 0;
+  const onEstimate = t.mock.fn(({ bytes }) =>
+    assert.ok(bytes > sizeOf("checkpoint.db") + sizeOf("checkpoint.db-wal")),
+  );
+  const running = await openDataDirectory(data.path);
+  await assert.rejects(growDirectory(data.path, 2, { onEstimate }), { name: "DirectoryLockedError" });
+  await running.close();
+  await growDirectory(data.path, 2, { onEstimate });
+  assert.equal(onEstimate.mock.callCount(), 1);
+});
 
 test("a crash at any step leaves the old partitions or the new ones, and the command can be repeated", async () => {
   using folder = new TemporaryDirectory();

@@ -74,14 +74,11 @@ export async function growDirectory(
     throw new GrowthError(`Another process has just changed ${directory}`, "Repeat the command.");
   const generation = old?.generation ?? 0;
   if (old?.count !== count) {
-    const bytes = paths.reduce(
-      (sum, path) => sum + (statSync(join(path, "checkpoint.db"), { throwIfNoEntry: false })?.size ?? 0),
-      0,
-    );
-    options.onEstimate?.({ bytes, ms: 1_000 * Math.ceil(count / 4 + bytes / BYTES_PER_SECOND) });
     await using opened = new AsyncDisposableStack();
     const sources: DataDirectory[] = [];
     for (const path of paths) sources.push(await openOld(path, opened, options));
+    const bytes = await bytesToCopy(paths, sources);
+    options.onEstimate?.({ bytes, ms: 1_000 * Math.ceil(count / 4 + bytes / BYTES_PER_SECOND) });
     options.onStep?.("opened");
     removeGenerations(directory, generation);
     requireSpace(directory, bytes);
@@ -103,6 +100,17 @@ export async function growDirectory(
   }
   removeGenerations(directory, readLayout(directory)?.generation ?? generation);
   return old?.count ?? 1;
+}
+
+/** Returns the size of the stores, and of the log entries that they do not include yet. */
+async function bytesToCopy(paths: readonly string[], sources: readonly DataDirectory[]): Promise<number> {
+  let bytes = 0;
+  for (const path of paths)
+    for (const name of ["checkpoint.db", "checkpoint.db-wal"])
+      bytes += statSync(join(path, name), { throwIfNoEntry: false })?.size ?? 0;
+  for (const { store, log } of sources)
+    for await (const { payload } of log.read(store.appliedPosition() + 1)) bytes += payload.length;
+  return bytes;
 }
 
 /** Opening a store raises it to the current format, so released versions reject it from then on. */

@@ -113,6 +113,29 @@ it("fails a backup if a partition restarts during it, and resumes the messages",
   assert.equal(response.status, 200);
 });
 
+it("fails a backup if a partition does not respond", async (t) => {
+  const { servers, adminUrl, stop } = await servePartitions(t, [list], { "partitions.count": 2 });
+  const { partitions } = servers[0].engine;
+  const callAll = partitions.callAll.bind(partitions);
+  partitions.callAll = (procedure, input) => callAll(procedure, input, { timeoutMs: 1 });
+  await stop(1);
+  const { error, message } = await (await fetch(`${adminUrl}/backup`)).json();
+  assert.deepEqual(
+    [error, message],
+    ["backup-unavailable", "A backup cannot be created now: partition 1 did not respond"],
+  );
+});
+
+it("does not suggest growth for changed pins", () => {
+  using data = new TemporaryDirectory();
+  const open = (pinned: string) =>
+    openLayout(
+      loadConfig({ arguments: { data: data.path, "partitions.count": 2, "partitions.pinned": pinned } }),
+    );
+  open("ledger");
+  assert.throws(() => open("audit"), { hint: /Pins cannot be changed/ });
+});
+
 it("creates the partitions of a new directory and the placeholder", async () => {
   using data = new TemporaryDirectory();
   writeFileSync(data.file("partitions.json.new"), "left by a crash");

@@ -126,9 +126,10 @@ export class PartitionBackups {
   }
 
   async #inAll<Output>(procedure: Procedure<string, Output>, id: string): Promise<Output[]> {
-    return (await this.#calls.callAll(procedure, id, CALL)).map((result) => {
-      if (result.status === "rejected") throw result.reason;
-      return result.value;
+    return (await this.#calls.callAll(procedure, id, CALL)).map((result, partition) => {
+      if (result.status === "fulfilled") return result.value;
+      const isDown = result.reason instanceof HoldfastError && result.reason.code === "partition-unavailable";
+      throw isDown ? unavailable(`partition ${partition} did not respond`) : result.reason;
     });
   }
 

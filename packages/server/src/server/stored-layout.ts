@@ -49,18 +49,21 @@ function layoutFor({ values, sources }: LoadedConfig): StoredLayout {
   if (sources["partitions.count"] !== "default" && stored.count !== count)
     throw differs(data, `${stored.count} partitions`, `${count}`);
   if (sources["partitions.pinned"] !== "default" && !isDeepStrictEqual(stored.pinned, pinned))
-    throw differs(data, `the pinned services [${stored.pinned.join(", ")}]`, `[${pinned.join(", ")}]`);
+    throw differs(
+      data,
+      `the pinned services [${stored.pinned.join(", ")}]`,
+      `[${pinned.join(", ")}]`,
+      "Pins cannot be changed after the data directory is created.",
+    );
   return stored;
 }
 
-function differs(data: string, stored: string, wanted: string): HoldfastError {
+function differs(
+  data: string,
+  stored: string,
+  wanted: string,
+  advice = "To add partitions to existing data, run holdfast partitions grow.",
+): HoldfastError {
   const message = `The data in ${data} has ${stored}, but the settings specify ${wanted}`;
-  return new HoldfastError(
-    "config-invalid",
-    {},
-    {
-      message,
-      hint: "Remove the setting. To add partitions to existing data, run holdfast partitions grow.",
-    },
-  );
+  return new HoldfastError("config-invalid", {}, { message, hint: `Remove the setting. ${advice}` });
 }
