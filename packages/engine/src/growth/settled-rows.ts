@@ -34,13 +34,13 @@ export class SettledRows {
   /** Yields the rows whose keys have a prefix, in no particular order. */
   *all(table: string, prefix = ""): Generator<readonly [key: string, value: Uint8Array], void, void> {
     const changed = this.#changed.get(table);
+    // Incrementing the last character gives the first string after all keys with the prefix.
+    const to =
+      prefix === ""
+        ? "\uffff"
+        : prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
     for (let from = prefix, isFull = true; isFull;) {
-      const rows = this.#stored.scan(
-        table,
-        from,
-        prefix === "" ? "\uffff" : `${prefix}\u{10ffff}`,
-        SCAN_ROWS,
-      );
+      const rows = this.#stored.scan(table, from, to, SCAN_ROWS);
       yield* rows.filter(([key]) => changed?.has(key) !== true);
       isFull = rows.length === SCAN_ROWS;
       from = `${rows.at(-1)?.[0]}\u0000`;

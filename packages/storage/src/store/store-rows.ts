@@ -6,6 +6,7 @@ import type { RowSource } from "@holdfast/engine";
 
 import { blobOf, columnsOf, SELECT_INVOCATIONS } from "./invocation-rows.ts";
 import { chunkName, placeOf } from "./journal-place.ts";
+import { scanByCodeUnit } from "./key-range.ts";
 import { chunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
 import { storeDamage } from "./store-damage.ts";
 import { statementsOf } from "./store-file.ts";
@@ -65,11 +66,17 @@ export class StoreRows implements RowSource {
     }
     const known = KEY_VALUE_TABLES.find((name) => name === table);
     if (known === undefined) throw new Error(`Cannot scan the table ${table} of a store`);
-    const sql = `SELECT ${selectKey()}, value, checksum FROM main.${known} WHERE key >= ? AND key < ? ORDER BY key LIMIT ?`;
-    return this.#scanned(sql, from, to, limit).map((row) => {
+    return scanByCodeUnit((lower, upper) => this.#range(known, lower, upper), from, to, limit);
+  }
+
+  *#range(table: KeyValueTable, from: Uint8Array, to: Uint8Array): Generator<readonly [string, Uint8Array]> {
+    const sql = `SELECT ${selectKey()}, value, checksum FROM main.${table}
+      WHERE key >= CAST(? AS TEXT) AND key < CAST(? AS TEXT) ORDER BY key`;
+    // node:sqlite can bind an empty buffer as NULL.
+    for (const row of this.#statement(sql).iterate(from.length === 0 ? "" : from, to)) {
       const key = keyOf(row);
-      return [key, this.#checked(known, key, row)];
-    });
+      yield [key, this.#checked(table, key, row)];
+    }
   }
 
   #scanned(sql: string, from: string, to: string, limit: number): Row[] {

@@ -251,7 +251,7 @@ export interface CheckpointStore {
    */
   appliedPosition(): number;
   get(table: StoreTable, key: string): Uint8Array | undefined;
-  /** Returns up to `limit` rows with `from <= key < to`, in ascending order. */
+  /** Returns up to `limit` rows with `from <= key < to`, in ascending order of UTF-16 code units. */
   scan(
     table: ScannedTable,
     from: string,

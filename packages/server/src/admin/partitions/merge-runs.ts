@@ -24,7 +24,7 @@ export function mergeRuns<Place, Item>(
     return run.end === undefined ? { items } : { items, nextCursor: cursorOf(run.end) };
   };
   const [only, other] = runs;
-  // A single run is already a page. Sorting it again could drop rows, because the store orders some keys differently.
+  // A single run is already a page.
   if (only !== undefined && other === undefined) return pageOf(only);
   // The merged list is complete only up to the earliest end.
   const [end] = runs.flatMap((run) => (run.end === undefined ? [] : [run.end])).toSorted(compare);

@@ -29,7 +29,7 @@ it("does not pass the end of a partition whose page is short", () => {
 });
 
 it("keeps the page of the only partition unchanged", () => {
-  // SQLite sorts by UTF-8 bytes, so it returns these keys in the opposite order from a JavaScript comparison.
+  // Sorting would reverse these keys.
   const items = ["a\uFF01", "a\u{1F600}"];
   for (const page of [{ items }, { items, nextCursor: items[1] }])
     assert.deepEqual(mergePages([page], 2, String), page);

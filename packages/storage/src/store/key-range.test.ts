@@ -1,0 +1,32 @@
+import assert from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
+import { test } from "node:test";
+
+import fc from "fast-check";
+
+import { rowChecksum } from "./row-checksum.ts";
+import { StoreRows } from "./store-rows.ts";
+import { KEY_VALUE_TABLES } from "./store-tables.ts";
+
+test("a scan selects and orders keys by UTF-16 code units", () => {
+  using database = new DatabaseSync(":memory:");
+  database.exec("CREATE TABLE invocations (number, id); CREATE TABLE journal (place, value, checksum)");
+  for (const table of KEY_VALUE_TABLES)
+    database.exec(`CREATE TABLE ${table} (key TEXT PRIMARY KEY, value, checksum)`);
+  const rows = new StoreRows(database, "store", "SELECT * FROM invocations i");
+  const insert = database.prepare("INSERT INTO objects VALUES (?, ?, ?)");
+  const value = Uint8Array.of(1);
+  const unit = fc.constantFrom("\u0000", "a", "\ud7ff", "\ue000", "\uffff", "\u{10000}", "\u{10ffff}");
+  const text = fc.string({ unit, maxLength: 4 });
+  const stored = fc.uniqueArray(text, { maxLength: 60, size: "max" });
+  fc.assert(
+    fc.property(stored, text, text, fc.nat(40), (keys, from, to, limit) => {
+      database.exec("DELETE FROM objects");
+      for (const key of keys) insert.run(key, value, rowChecksum("objects", key, value));
+      const expected = keys.filter((key) => key >= from && key < to).sort();
+      const found = rows.scan("objects", from, to, limit).map(([key]) => key);
+      assert.deepEqual(found, expected.slice(0, limit));
+    }),
+    { numRuns: 1_000 },
+  );
+});
