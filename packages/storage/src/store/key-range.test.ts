@@ -4,6 +4,7 @@ import { test } from "node:test";
 
 import fc from "fast-check";
 
+import { scanByCodeUnit } from "./key-range.ts";
 import { rowChecksum } from "./row-checksum.ts";
 import { StoreRows } from "./store-rows.ts";
 import { KEY_VALUE_TABLES } from "./store-tables.ts";
@@ -29,4 +30,25 @@ test("a scan selects and orders keys by UTF-16 code units", () => {
     }),
     { numRuns: 1_000 },
   );
+});
+
+test("the number of queries of a scan does not depend on the length of the keys", () => {
+  const queriesFor = (length: number): number => {
+    const run = "\uff11".repeat(length);
+    const keys = [`a${run}`, `b${run}\u{1f600}${run}`, `b${run}\uff12`, `c${run}`];
+    const stored = keys.map((key) => Buffer.from(key)).sort((a, b) => a.compare(b));
+    let queries = 0;
+    const read: Parameters<typeof scanByCodeUnit>[0] = (from, to, order) => {
+      queries++;
+      const found = stored.filter((key) => key.compare(from) >= 0 && key.compare(to) < 0);
+      return (order === "DESC" ? found.toReversed() : found).map((key) => [key.toString(), key] as const);
+    };
+    for (const [index, from] of keys.entries())
+      assert.deepEqual(
+        scanByCodeUnit(read, from, "d", 10).map(([key]) => key),
+        keys.slice(index),
+      );
+    return queries;
+  };
+  assert.equal(queriesFor(100), queriesFor(1));
 });

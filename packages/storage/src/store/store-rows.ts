@@ -66,12 +66,17 @@ export class StoreRows implements RowSource {
     }
     const known = KEY_VALUE_TABLES.find((name) => name === table);
     if (known === undefined) throw new Error(`Cannot scan the table ${table} of a store`);
-    return scanByCodeUnit((lower, upper) => this.#range(known, lower, upper), from, to, limit);
+    return scanByCodeUnit((...range) => this.#range(known, ...range), from, to, limit);
   }
 
-  *#range(table: KeyValueTable, from: Uint8Array, to: Uint8Array): Generator<readonly [string, Uint8Array]> {
+  *#range(
+    table: KeyValueTable,
+    from: Uint8Array,
+    to: Uint8Array,
+    order: "ASC" | "DESC",
+  ): Generator<readonly [string, Uint8Array]> {
     const sql = `SELECT ${selectKey()}, value, checksum FROM main.${table}
-      WHERE key >= CAST(? AS TEXT) AND key < CAST(? AS TEXT) ORDER BY key`;
+      WHERE key >= CAST(? AS TEXT) AND key < CAST(? AS TEXT) ORDER BY key ${order}`;
     // node:sqlite can bind an empty buffer as NULL.
     for (const row of this.#statement(sql).iterate(from.length === 0 ? "" : from, to)) {
       const key = keyOf(row);
