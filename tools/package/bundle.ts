@@ -16,7 +16,7 @@ const MAIN = "packages/cli/src/main.ts";
 /** The files that may use `import.meta`. They use it only when they run from files on disk. */
 const KNOW_THEIR_PLACE: ReadonlySet<string> = new Set([
   "packages/cli/src/dev/file-error.ts",
-  "packages/cli/src/dev/self-command.ts",
+  "packages/cli/src/shared/self-command.ts",
   "packages/cli/src/loader/typescript.ts",
   "packages/server/src/query/query-program.ts",
 ]);

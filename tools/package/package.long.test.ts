@@ -164,6 +164,16 @@ describe("the executable", { timeout: 900_000 }, () => {
     assert.deepEqual(names, ["Ada"]);
   });
 
+  it("runs several partitions as copies of itself", async (t) => {
+    const { next } = launch(t, ["serve", "--data", join(folder, "partitioned"), "--partitions", "2"]);
+    const { adminUrl } = await next("ready");
+    const { partitions } = await (await fetch(`${adminUrl}/health`)).json();
+    assert.deepEqual(
+      partitions.map(({ status }) => status),
+      ["active", "active"],
+    );
+  });
+
   it("contains the licenses of the bundled packages", () => {
     const bytes = readFileSync(executable);
     // `pg` is bundled into a worker thread.
