@@ -66,6 +66,12 @@ Unlike in Restate, \`sys_journal_events\` has no \`Suspended\` events. Use the i
   \`holdfast invocations list\` still works.
 - An engine without a data directory does not support queries.
 
+With several partitions, a query first copies the rows that it needs from every partition. Each partition can contribute an equal part
+of one eighth of \`query.memoryBytesMax\`, which is 16 MiB with four partitions and the default setting. To copy less, name only the
+columns that you need, and filter each view by its own columns in the \`WHERE\` clause. Conditions in \`ON\`, and conditions on the
+optional side of an outer join, apply only after the copy. So do conditions that use SQLite's clock, such as \`datetime('now')\`.
+Use \`now()\` or \`ago()\` instead. A query fails if a partition is unavailable.
+
 ## POST /query
 
 Send the query to \`/query\` on the admin port. The paths \`/v2/query\` to \`/v5/query\` are equivalent. The body has the form
