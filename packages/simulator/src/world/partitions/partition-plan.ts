@@ -11,7 +11,13 @@ import type { Tuning } from "../tuning.ts";
 const KEPT_MS = 1_000 * 86_400_000;
 const SEND = { kind: "submit", mode: "send", delayMs: 0 } as const;
 /** The operations that can change the outcome of a program. */
-const INTERFERING: ReadonlySet<Operation["kind"]> = new Set(["cancel", "kill", "purge", "patch-state"]);
+const INTERFERING: ReadonlySet<Operation["kind"]> = new Set([
+  "cancel",
+  "kill",
+  "purge",
+  "patch-state",
+  "complete-step",
+]);
 const RESTARTS: ReadonlySet<Operation["kind"]> = new Set(["restart", "restart-failed"]);
 
 type Draft = {
