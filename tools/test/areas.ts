@@ -34,7 +34,7 @@ export const AREAS: readonly Area[] = [
   { name: "storage", minutes: 2, paths: ["packages/storage/"], dependsOn: [] },
   {
     name: "shared-log",
-    minutes: 9,
+    minutes: 11,
     paths: [
       "packages/log-postgres/",
       "packages/log-mysql/",
