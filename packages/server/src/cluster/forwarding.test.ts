@@ -153,6 +153,26 @@ function requestsToFollower(hasLinks) {
     }
   });
 
+  it("is marked as repeated, with its age, only after a leader may have accepted it", async () => {
+    await lead(1);
+    handler = (req, res) => {
+      if (seen.length === 3) return say(res, "done");
+      skippedMs += 3_600_000;
+      if (seen.length === 1) sendError(res, new HoldfastError("shutting-down"), "ingress", assert.fail);
+      else void lead(3);
+    };
+    handOverOnce();
+    assert.equal((await post()).status, 200);
+    assert.deepEqual(
+      seen.map(({ forwarded: { isRepeated, ageMs = 0 } }) => [isRepeated, ageMs >= 7_200_000]),
+      [
+        [false, false],
+        [false, false],
+        [true, true],
+      ],
+    );
+  });
+
   it("on the admin API does not bring down one leader after another", async () => {
     for (const [method, asked] of [
       ["GET", 2],

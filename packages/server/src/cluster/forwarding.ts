@@ -11,6 +11,7 @@ import type { Clock } from "../base/clock.ts";
 import { checkAccess, type AccessRules } from "../http/access.ts";
 import { isEventStreamRequest } from "../http/event-stream-path.ts";
 import {
+  FINAL_HEADER,
   newRequestId,
   type Forwarded,
   type HttpHandler,
@@ -144,6 +145,7 @@ async function forward(
   let until = clock.elapsed() + PATIENCE_MS;
   let after = 0;
   let { isRepeated } = origin;
+  const firstSentAt = clock.elapsed() - (origin.ageMs ?? 0);
   /**
    * True if a leader may have accepted the request. From then on the caller must not get a rejection, because clients resend
    * rejected requests, which could run the call twice.
@@ -155,12 +157,14 @@ async function forward(
     const lead = await watch.next(PATIENCE_MS, after);
     if (request.isOver || res.destroyed) return;
     if (lead === undefined) throw notReady("the cluster has no leader");
-    const answer = await attempt(lead, request, { ...origin, isRepeated }, until);
+    const forwarded = isRepeated ? { ...origin, isRepeated, ageMs: clock.elapsed() - firstSentAt } : origin;
+    const answer = await attempt(lead, request, forwarded, until);
     if (answer === "unreachable") {
       if (clock.elapsed() >= until) throw notReady(outOfReach(lead.node));
       continue;
     }
-    isRepeated = true;
+    // A rejected request has started nothing, so its retry is not a repetition.
+    isRepeated ||= answer === "lost" || answer.refusal === undefined || answer.refusal === "outcome-unknown";
     if (answer !== "lost" && canRetry(answer, isAdminWrite, mayBeAccepted)) {
       mayBeAccepted ||= answer.refusal === "outcome-unknown";
       const isReplaced = (await watch.next(HAND_OVER_MS, lead.epoch)) !== undefined;
@@ -239,7 +243,11 @@ function overLinks(options: ForwardingOptions): Attempt {
     };
     return {
       // A pause stays in effect under a new leader, so do not wait for a handover after a "paused" rejection.
-      isUnavailable: status === UNAVAILABLE && refusal !== undefined && refusal !== "paused",
+      isUnavailable:
+        status === UNAVAILABLE &&
+        refusal !== undefined &&
+        refusal !== "paused" &&
+        !headers.includes(FINAL_HEADER),
       refusal,
       passOn,
     };

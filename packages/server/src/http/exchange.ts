@@ -17,6 +17,8 @@ export type Forwarded = {
   readonly requestId: string;
   /** True if the request was forwarded before, and may already have been executed. */
   readonly isRepeated: boolean;
+  /** For a repeated request, the time since its first attempt, in ms. Older servers omit it. */
+  readonly ageMs?: number | undefined;
   /** Set if another partition has already authenticated the caller. */
   readonly principal?: string | undefined;
   /** Set if another partition adds the CORS headers. Browsers reject a response that has them twice. */
@@ -24,6 +26,9 @@ export type Forwarded = {
   /** Set if another partition has already verified the webhook: the keys under which it is recorded. */
   readonly delivery?: { readonly key: string; readonly idempotencyKey: string | undefined } | undefined;
 };
+
+/** Marks an `outcome-unknown` response that a retry cannot change. The forwarding server passes it on immediately. */
+export const FINAL_HEADER = "x-holdfast-final";
 
 /** An invocation ID contains a weak hash of its request ID, so one request ID must reveal nothing about another. */
 export function newRequestId(): string {
