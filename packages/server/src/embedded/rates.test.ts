@@ -5,7 +5,6 @@ import { describe, it } from "node:test";
 
 import { object, service } from "@holdfast/sdk";
 
-import { refuseIfPaused } from "../engine/limit-rule-changes.ts";
 import { reasonFor } from "../engine/waiting-for.ts";
 import { createTestEngine } from "./test-engine.ts";
 import { Gate, rowOf, statusOf } from "./testing/semantics-harness.ts";
@@ -311,19 +310,6 @@ describe("a pause", () => {
     await r.engine.resumeCalls("*");
     await r.engine.settle();
     assert.deepEqual(r.begun, ["big", "big", "free"]);
-  });
-
-  it("rejects a request that is retried after a takeover, unless it may have run without leaving a record", async () => {
-    const send = async () => {};
-    const services = [service("kept", { send }), service("gone", { journalRetention: "0s" }, { send })];
-    await using engine = await createTestEngine({ services });
-    await engine.pauseCalls("acme", { because: "unpaid", refuse: true });
-    const repeat = (name) => () => {
-      const target = { service: name, handler: "send", key: "", kind: "plain", scope: "acme" };
-      refuseIfPaused(engine.engine.tables, { id: "unknown", target }, true);
-    };
-    assert.throws(repeat("kept"), { code: "paused" });
-    assert.doesNotThrow(repeat("gone"));
   });
 
   it("of a key or a scope affects nothing else, and can reject new calls", async () => {

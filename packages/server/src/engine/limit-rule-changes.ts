@@ -152,23 +152,14 @@ function withRunning(tables: Tables, changes: readonly LimitRuleChange[]): reado
   });
 }
 
-/**
- * Throws `paused` if a pause rejects this call. A retry of an accepted call is not a new call and is not rejected.
- * `isRepeated` is true if an earlier leader may have seen the request.
- */
+/** Throws `paused` if a pause rejects this call. A retry of an accepted call is not a new call and is not rejected. */
 export function refuseIfPaused(
   tables: Tables,
   { id, target }: { readonly id: string; readonly target: Target },
-  isRepeated = false,
 ): void {
   if (!tables.limits.hasPauses) return;
   const rule = pausesOf(tables, target).find(({ refuse }) => refuse);
   if (rule === undefined || tables.invocations.get(id) !== undefined) return;
-  const { service, handler } = target;
-  const settings = tables.handlerSettings(tables.service(service)?.deployment, service, handler);
-  // Do not reject a repeated request if the handler's invocations are not retained. A rejection tells the caller that
-  // nothing was started, but an earlier leader may already have run the call.
-  if (isRepeated && settings.journalRetentionMs === 0) return;
   const what = rule.pattern.startsWith(HANDLER_RULE)
     ? shownPattern(rule.pattern)
     : `The scope ${target.scope}`;

@@ -7,6 +7,7 @@ import {
   cacheDigest,
   hashBytes,
   hashJson,
+  type Invocation,
   type Outcome,
   type OutcomeDetail,
   type RecordBody,
@@ -28,7 +29,7 @@ import { andThen, catchErrors, type MaybePromise } from "../bodies/body-processo
 import { costOfCheck, digestRequest, type PreparedInput } from "../bodies/call-input.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { refuseIfPaused } from "../engine/limit-rule-changes.ts";
-import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
+import { FINAL_HEADER, type Forwarded, type HttpRequest, type HttpResponse } from "../http/exchange.ts";
 import { readBody, releaseBody } from "../http/request-body.ts";
 import { splitTarget } from "../http/request-path.ts";
 import { sendError, sendJson } from "../http/response.ts";
@@ -45,6 +46,7 @@ import {
 import type { IngressSettings } from "./ingress-settings.ts";
 import { refusalOf, sendResult } from "./outcome.ts";
 import { forwardCall } from "./partition-routing.ts";
+import { findEarlierAttempt, unknownOutcome } from "./repeated-calls.ts";
 import { checkRule, outputTypeOf, type OutputType } from "./restate-rules.ts";
 import { flowOfRequest, requireQueueing } from "./scopes.ts";
 import type { StreamReaders } from "./stream-readers.ts";
@@ -98,7 +100,8 @@ export function handleCall(
   const limit = { bytesMax: settings.bodyBytesMax, name: "ingress.bodyBytesMax", budget: settings.budget };
   const propose = (record: InvokeRecord): void => {
     const isRepeated = req.forwarded?.isRepeated === true;
-    refuseIfPaused(engine.tables, record, isRepeated);
+    if (isRepeated && respondToRepeated(context, req.forwarded, res, address, record)) return;
+    refuseIfPaused(engine.tables, record);
     if (mode === "call")
       call(context, res, record, {
         ...outputTypeOf(address.row, handler.name),
@@ -280,6 +283,44 @@ function send(context: IngressContext, res: HttpResponse, record: InvokeRecord):
     const response = sendResponse(context.engine, record, outcome.detail);
     sendJson(res, 202, response, [IngressHeader.invocationId, response.invocationId]);
   });
+}
+
+/** Returns false if the record must be proposed. */
+function respondToRepeated(
+  context: IngressContext,
+  forwarded: Forwarded,
+  res: HttpResponse,
+  address: CallAddress,
+  record: InvokeRecord,
+): boolean {
+  const earlier = findEarlierAttempt(context.engine, forwarded, record);
+  if (earlier === undefined) return false;
+  if (earlier === "unknown")
+    sendError(res, unknownOutcome(), "ingress", context.onDefect, [FINAL_HEADER, "true"]);
+  else join(context, res, address, record, earlier);
+  return true;
+}
+
+/**
+ * Responds to a repeated request from the invocation that it has already created. A second record would create the
+ * invocation again if it has been removed by then, or if it was superseded, dropped or cancelled before it started.
+ */
+function join(
+  context: IngressContext,
+  res: HttpResponse,
+  address: CallAddress,
+  record: InvokeRecord,
+  { id, result }: Readonly<Invocation>,
+): void {
+  const { engine } = context;
+  const fail = (error: HoldfastError): void => sendError(res, error, "ingress", context.onDefect);
+  const output = outputTypeOf(address.row, address.handler.name);
+  if (address.mode === "send") {
+    const response = sendResponse(engine, record, { id, existed: true });
+    engine.whenDurable(() => sendJson(res, 202, response, [IngressHeader.invocationId, id]), fail);
+  } else if (result === undefined)
+    context.waiting.wait(res, id, (later) => sendResult(context, res, id, later, output));
+  else engine.whenDurable(() => sendResult(context, res, id, result, output, expiryHeader(engine, id)), fail);
 }
 
 export function sendResponse(

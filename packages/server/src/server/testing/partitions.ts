@@ -116,6 +116,7 @@ export async function servePartitions(t, services, settings = {}) {
     );
   return {
     servers,
+    peers,
     adminToken,
     ingressUrls,
     adminUrl,

@@ -1,0 +1,52 @@
+/**
+ * Prevents a forwarded call from running twice when it is repeated because its response was lost. See
+ * docs/internals/decisions/shared-log.md#repeated-requests.
+ */
+
+import { hasBegun, runOf, type Invocation, type RecordBody, type Tables } from "@holdfast/engine";
+import { HoldfastError, MINUTE } from "@holdfast/protocol";
+
+import type { EngineAccess } from "../engine/engine-access.ts";
+import type { Forwarded } from "../http/exchange.ts";
+
+type InvokeRecord = Extract<RecordBody, { readonly kind: "invoke" }>;
+
+/** Added to the age of a request. It covers the time in transit and in queues, and the clock difference between leaders. */
+const MARGIN_MS = MINUTE;
+/** The disk budget removes the oldest invocations early, so a longer retention period is not relied on. */
+const RETENTION_MS_MAX = 5 * MINUTE;
+
+/**
+ * Returns the invocation that an earlier attempt of the request created. Returns undefined if it is safe to propose the
+ * record, and "unknown" if an earlier attempt may have run without leaving an invocation that can be found.
+ */
+export function findEarlierAttempt(
+  engine: EngineAccess,
+  { ageMs = 0 }: Forwarded,
+  record: InvokeRecord,
+): Readonly<Invocation> | "unknown" | undefined {
+  const { tables } = engine;
+  const row = tables.invocations.get(record.id);
+  if (row !== undefined) return canJoin(tables, row, record) ? row : undefined;
+  if (record.target.kind === "run" && runOf(tables, record.target) !== undefined) return undefined;
+  return ageMs + MARGIN_MS < Math.min(retentionOf(tables, record), RETENTION_MS_MAX) ? undefined : "unknown";
+}
+
+export function unknownOutcome(): HoldfastError {
+  const message =
+    "The response to this request was lost, and the server cannot determine whether the call ran";
+  return new HoldfastError("outcome-unknown", {}, { message });
+}
+
+/** An invocation with a key can belong to another request. The state machine then reports a conflict, or reuses a free key. */
+function canJoin(tables: Tables, row: Readonly<Invocation>, record: InvokeRecord): boolean {
+  if (record.idempotencyKey === undefined && record.target.kind !== "run") return true;
+  return row.inputHash === record.inputHash && (row.status !== "completed" || hasBegun(tables, row));
+}
+
+function retentionOf(tables: Tables, { target, idempotencyKey }: InvokeRecord): number {
+  const { service, handler, kind } = target;
+  const settings = tables.handlerSettings(tables.service(service)?.deployment, service, handler);
+  if (kind === "run") return settings.workflowRetentionMs;
+  return idempotencyKey === undefined ? settings.journalRetentionMs : settings.idempotencyRetentionMs;
+}

@@ -1,0 +1,138 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { object, workflow } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
+
+import { systemClock } from "../base/clock.ts";
+import { servePartitions } from "./testing/partitions.ts";
+
+/** The partition that receives the requests. */
+const ENTRY = 2;
+
+async function setUp(t, options = {}) {
+  const runs: unknown[] = [];
+  const run = async (_ctx, input: unknown) => (runs.push(input), input);
+  const served = await servePartitions(t, [
+    object("keyed", options, { run }),
+    workflow("flow", options, run),
+  ]);
+  const { servers, peers, ingressUrls } = served;
+  const post = async (path: string, input: unknown, headers = {}, partition = ENTRY) => {
+    const response = await fetch(`${ingressUrls[partition]}/${path}`, {
+      method: "POST",
+      headers: { "content-type": "application/json", ...headers },
+      body: JSON.stringify(input),
+    });
+    return await response.json();
+  };
+  /** Disconnects the entry partition from the next partition that accepts a call, before the response is sent. */
+  const loseResponse = () => {
+    const { promise, resolve } = Promise.withResolvers();
+    const mocks = [0, 1].map((owner) => {
+      const { engine } = servers[owner];
+      const submit = engine.submit.bind(engine);
+      return t.mock.method(engine, "submit", (record, ...rest) => {
+        submit(record, ...rest);
+        if (record.kind !== "invoke") return;
+        for (const { mock } of mocks) mock.restore();
+        const watch = peers[ENTRY].watchOf(owner);
+        const { node, epoch } = watch.lead;
+        watch.interrupt();
+        watch.update({ leader: undefined, epoch });
+        const row = () => engine.tables.invocations.get(record.id);
+        resolve({
+          id: record.id,
+          completed: () => until(() => (row()?.status ?? "completed") === "completed"),
+          removed: () => until(() => row() === undefined),
+          reconnect: () => watch.update({ leader: node, epoch }),
+        });
+      });
+    });
+    return promise;
+  };
+  return { ...served, runs, post, loseResponse, key: served.keyIn(1) };
+}
+
+for (const [name, options, path, headers] of [
+  ["call without retention", { journalRetention: 0 }, "keyed/KEY/run"],
+  ["send without retention", { journalRetention: 0 }, "keyed/KEY/run/send"],
+  ["call with a short retention", { journalRetention: "10s" }, "keyed/KEY/run"],
+  [
+    "call whose key is not retained",
+    { idempotencyRetention: 0 },
+    "keyed/KEY/run",
+    { "idempotency-key": "a" },
+  ],
+  ["workflow without retention", { workflowRetention: 0 }, "flow/KEY/run"],
+] as const)
+  it(`does not run a forwarded ${name} again after its response was lost`, async (t) => {
+    const { post, loseResponse, runs, key, servers } = await setUp(t, options);
+    const lost = loseResponse();
+    const response = post(path.replace("KEY", key), "once", headers);
+    const { id, completed, removed, reconnect } = await lost;
+    await completed();
+    await servers[1].engine.propose({ kind: "expire", ids: [id], budget: true });
+    await removed();
+    reconnect();
+    const { error, message } = await response;
+    assert.deepEqual([error, runs], ["outcome-unknown", ["once"]]);
+    assert.match(message, /cannot determine whether the call ran/);
+  });
+
+it("does not run an old call again after the disk budget has removed it", async (t) => {
+  const { post, loseResponse, runs, key, servers } = await setUp(t);
+  const lost = loseResponse();
+  const response = post(`keyed/${key}/run`, "once");
+  const { id, completed, reconnect } = await lost;
+  await completed();
+  await servers[1].engine.propose({ kind: "expire", ids: [id], budget: true });
+  const elapsed = systemClock.elapsed.bind(systemClock);
+  t.mock.method(systemClock, "elapsed", () => elapsed() + 600_000);
+  reconnect();
+  assert.deepEqual([(await response).error, runs], ["outcome-unknown", ["once"]]);
+});
+
+it("responds to a repeated call with the retained result", async (t) => {
+  const { post, loseResponse, runs, key } = await setUp(t);
+  const lost = loseResponse();
+  const response = post(`keyed/${key}/run`, "once");
+  const { completed, reconnect } = await lost;
+  await completed();
+  reconnect();
+  assert.deepEqual([await response, runs], ["once", ["once"]]);
+});
+
+it("does not let a repeated send supersede the call that superseded it", async (t) => {
+  const { post, loseResponse, key, servers } = await setUp(t);
+  const send = (input: string, partition: number) =>
+    post(`keyed/${key}/run/send`, input, { "x-holdfast-queue": "debounce=1h" }, partition);
+  const lost = loseResponse();
+  const older = send("older", ENTRY);
+  const { id, reconnect } = await lost;
+  const newer = await send("newer", 1);
+  reconnect();
+  assert.equal((await older).invocationId, id);
+  const statuses = [id, newer.invocationId].map(
+    (each) => servers[1].engine.tables.invocations.get(each).status,
+  );
+  assert.deepEqual(statuses, ["completed", "scheduled"]);
+});
+
+for (const [options, expected] of [
+  [{}, "paused"],
+  [{ journalRetention: 0 }, "outcome-unknown"],
+] as const)
+  it(`responds with ${expected} to a repeated call that is paused and has no invocation`, async (t) => {
+    const { post, runs, key, peers, servers, adminUrl } = await setUp(t, options);
+    const paused = await fetch(`${adminUrl}/limits/rules/pause`, {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify({ pattern: "handler:keyed/*", because: "test", refuse: true }),
+    });
+    assert.ok(paused.ok, await paused.text());
+    // Lose the first attempt before the owner has responded.
+    const { rejected } = servers[1].engine.meters;
+    t.mock.method(rejected, "note", () => peers[ENTRY].watchOf(1).interrupt(), { times: 1 });
+    assert.deepEqual([(await post(`keyed/${key}/run`, "never")).error, runs], [expected, []]);
+  });
