@@ -181,6 +181,7 @@ export {
   placedId,
   placeOf,
   type Layout,
+  type PlacedCall,
   type Placement,
 } from "./placement.ts";
 export { placeOfCall } from "./rules/call-placement.ts";

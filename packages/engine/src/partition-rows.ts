@@ -13,6 +13,8 @@ export type PlacementRow = {
   readonly placement: Placement;
   /** The number of configuration changes that this partition has applied. */
   configVersion: number;
+  /** The time of the last rule change that may have moved a handler's calls into or out of a group. */
+  regroupedAt?: number;
 };
 
 /** Both directions of the exchange with one other partition. Messages are numbered from 1. */

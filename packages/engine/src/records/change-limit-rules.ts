@@ -36,11 +36,14 @@ export function changeLimitRules(fold: Fold, { changes }: ChangeLimitRulesRecord
   const isSmall = countAffected(tables, changes) <= fold.budget;
   if (isSmall) dropClaims(fold);
   const moved = new Set(changes.filter((change) => movesCalls(tables, change)).map(({ pattern }) => pattern));
+  const hadQueueing = tables.limits.hasQueueing;
   const known = tables.editLimitRules();
   known.version += 1;
   const rules = changes.map((change) => changeRule(known, change, fold.at));
   tables.refreshLimitRules();
   const ofHandlers = changes.filter(({ pattern }) => pattern.startsWith(HANDLER_RULE));
+  if (ofHandlers.length > 0 && (hadQueueing || tables.limits.hasQueueing))
+    tables.partitions.noteRegrouping(fold.at);
   followSharedRules(fold, new Set(ofHandlers.map(({ pattern }) => serviceOfRule(pattern))));
   if (isSmall) updateQueues(fold, changes, moved);
   else updateQueuesInSlices(fold, changes, moved);

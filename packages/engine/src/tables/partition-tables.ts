@@ -93,6 +93,14 @@ export class PartitionTables {
     this.#placements.edit(PLACEMENT_KEY).configVersion += 1;
   }
 
+  get regroupedAt(): number | undefined {
+    return this.#row?.regroupedAt;
+  }
+
+  noteRegrouping(at: number): void {
+    if (this.#row !== undefined) this.#placements.edit(PLACEMENT_KEY).regroupedAt = at;
+  }
+
   /** Returns the other partition that owns an invocation ID. Returns undefined if the ID is local or malformed. */
   remoteOwnerOf(id: string): number | undefined {
     const { placement } = this;

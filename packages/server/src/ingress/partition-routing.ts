@@ -5,14 +5,17 @@ import { IngressHeader, readQueueText } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { newRequestId, type Forwarded, type HttpRequest, type HttpResponse } from "../http/exchange.ts";
+import { sendError } from "../http/response.ts";
 import type { CallAddress } from "./addressing.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
+import { mayHaveMoved } from "./repeated-calls.ts";
 
 type Exchange = {
   readonly context: {
     readonly engine: EngineAccess;
     readonly settings: IngressSettings;
     readonly principal: string | undefined;
+    readonly onDefect: (error: unknown) => void;
   };
   readonly req: HttpRequest;
   readonly res: HttpResponse;
@@ -50,7 +53,21 @@ export function forwardCall(
   const isSpread = place === undefined && mode === "send";
   const requestId = req.forwarded?.requestId ?? (isSpread ? availableRequestId(context) : newRequestId());
   const owner = tables.partitions.remoteOwnerAt(isSpread ? requestId : place);
-  return forwardTo(exchange, owner, { requestId, delivery });
+  const { forwarded } = req;
+  if (
+    owner === undefined ||
+    forwarded === undefined ||
+    !mayHaveMoved(context.engine, forwarded, { service, key, scope, idempotencyKey })
+  )
+    return forwardTo(exchange, owner, { requestId, delivery });
+  // An earlier attempt may have run in another partition than `owner`, so this partition responds.
+  if (forwarded.isRepeated) return false;
+  // If a crash undid the rule change, a repeated request would be placed differently, and nothing would reveal that.
+  context.engine.whenDurable(
+    () => void forwardTo(exchange, owner, { requestId, delivery }),
+    (error) => sendError(exchange.res, error, "ingress", context.onDefect),
+  );
+  return true;
 }
 
 /** Returns a new request ID that belongs to this partition, or to one whose leader is known. */

@@ -3,7 +3,15 @@
  * docs/internals/decisions/shared-log.md#repeated-requests.
  */
 
-import { hasBegun, runOf, type Invocation, type RecordBody, type Tables } from "@holdfast/engine";
+import {
+  hasBegun,
+  placeOf,
+  runOf,
+  type Invocation,
+  type PlacedCall,
+  type RecordBody,
+  type Tables,
+} from "@holdfast/engine";
 import { HoldfastError, MINUTE } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
@@ -22,14 +30,38 @@ const RETENTION_MS_MAX = 5 * MINUTE;
  */
 export function findEarlierAttempt(
   engine: EngineAccess,
-  { ageMs = 0 }: Forwarded,
+  forwarded: Forwarded,
   record: InvokeRecord,
 ): Readonly<Invocation> | "unknown" | undefined {
   const { tables } = engine;
   const row = tables.invocations.get(record.id);
   if (row !== undefined) return canJoin(tables, row, record) ? row : undefined;
+  const { ageMs = 0, requestId } = forwarded;
+  if (mayHaveMoved(engine, forwarded, { ...record.target, idempotencyKey: record.idempotencyKey }))
+    return findMoved(engine, requestId, record) ?? "unknown";
   if (record.target.kind === "run" && runOf(tables, record.target) !== undefined) return undefined;
   return ageMs + MARGIN_MS < Math.min(retentionOf(tables, record), RETENTION_MS_MAX) ? undefined : "unknown";
+}
+
+/** Returns true if a rule that determines the call's partition and ID may have changed since the request was first sent. */
+export function mayHaveMoved(engine: EngineAccess, { ageMs = 0 }: Forwarded, call: PlacedCall): boolean {
+  const { placement, regroupedAt } = engine.tables.partitions;
+  if (regroupedAt === undefined || regroupedAt < engine.now() - ageMs - MARGIN_MS) return false;
+  return placeOf(placement, call) === undefined;
+}
+
+/** Looks in this partition for both IDs that the call can have: inside its group, and outside it. */
+function findMoved(
+  engine: EngineAccess,
+  request: string,
+  { target: { service, handler, key }, extras }: InvokeRecord,
+): Readonly<Invocation> | undefined {
+  const { invocations } = engine.tables;
+  const call = { service, handler, key, isRun: false, request };
+  return (
+    invocations.get(engine.invocationIdFor({ ...call, isUngrouped: true })) ??
+    invocations.get(engine.invocationIdFor({ ...call, queueing: { ...extras?.queueing, singleton: "drop" } }))
+  );
 }
 
 export function unknownOutcome(): HoldfastError {

@@ -31,6 +31,8 @@ export type InvocationAddress = {
   readonly scope?: string | undefined;
   readonly isRun: boolean;
   readonly queueing?: Queueing | undefined;
+  /** True to place the call as if it had no `debounce` or `singleton`. */
+  readonly isUngrouped?: boolean | undefined;
   /** Identifies a request that may be repeated. A repeated request gets the same id. */
   readonly request?: string | undefined;
   /** True if a call that any partition can run goes to a random one, instead of staying in this one. */
@@ -85,7 +87,10 @@ export class InvocationIds {
   forInvocation(address: InvocationAddress, tables?: Tables): string {
     const { service, key, handler, idempotencyKey, principal, scope, isRun } = address;
     const within = scope === undefined ? [] : [scope];
-    const place = tables === undefined ? placeOf(undefined, address) : placeOfCall(tables, address);
+    const place =
+      tables === undefined || address.isUngrouped === true
+        ? placeOf(tables?.partitions.placement, address)
+        : placeOfCall(tables, address);
     const partitionKey = this.#partitionKey(
       place,
       address.request,

@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { object, workflow } from "@holdfast/sdk";
+import { HoldfastError } from "@holdfast/protocol";
+import { object, service, workflow } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { systemClock } from "../base/clock.ts";
+import { changeRules } from "../engine/limit-rule-changes.ts";
 import { servePartitions } from "./testing/partitions.ts";
 
 /** The partition that receives the requests. */
@@ -14,6 +16,7 @@ async function setUp(t, options = {}) {
   const runs: unknown[] = [];
   const run = async (_ctx, input: unknown) => (runs.push(input), input);
   const served = await servePartitions(t, [
+    service("plain", options, { run }),
     object("keyed", options, { run }),
     workflow("flow", options, run),
   ]);
@@ -136,3 +139,81 @@ for (const [options, expected] of [
     t.mock.method(rejected, "note", () => peers[ENTRY].watchOf(1).interrupt(), { times: 1 });
     assert.deepEqual([(await post(`keyed/${key}/run`, "never")).error, runs], [expected, []]);
   });
+
+const SINGLETON = {
+  pattern: "handler:plain/run",
+  expectedVersion: -1,
+  rule: { concurrency: undefined, description: "", disabled: false, queueing: { singleton: "replace" } },
+};
+
+/** Sends to the plain service until a send is forwarded, and loses the response to that send. */
+async function loseSend({ post, loseResponse }) {
+  const losing = loseResponse();
+  for (let input = 0; ; input++) {
+    const response = post("plain/run/send", input);
+    const lost = await Promise.race([losing, response.then(() => undefined)]);
+    if (lost !== undefined) return { ...lost, input, response };
+  }
+}
+
+it("finds a repeated send that was accepted before a rule put its handler in a group", async (t) => {
+  const context = await setUp(t);
+  const { id, input, response, completed, reconnect } = await loseSend(context);
+  await completed();
+  await changeRules(context.servers[0].engine, [SINGLETON]);
+  reconnect();
+  assert.equal((await response).invocationId, id);
+  assert.equal(context.runs.filter((each) => each === input).length, 1);
+});
+
+it("finds a repeated send after the rule that placed it was removed", async (t) => {
+  const context = await setUp(t);
+  const { engine } = context.servers[0];
+  await changeRules(engine, [SINGLETON]);
+  const { id, response, completed, reconnect } = await loseSend(context);
+  await completed();
+  await changeRules(engine, [{ ...SINGLETON, rule: undefined }]);
+  reconnect();
+  assert.deepEqual([(await response).invocationId, context.runs], [id, [0]]);
+});
+
+/** Adds the rule, and makes the entry partition forward to a partition that does not own the group. */
+async function misroute(t, { servers, post, partitionOf }) {
+  await changeRules(servers[0].engine, [SINGLETON]);
+  const owner = partitionOf((await post("plain/run/send", "first")).invocationId);
+  const other = 1 - owner;
+  t.mock.method(servers[ENTRY].engine.tables.partitions, "remoteOwnerAt", () => other);
+  return { owner, other };
+}
+
+it("does not run a repeated call again that was forwarded onward under a rule that has been removed", async (t) => {
+  const context = await setUp(t);
+  const { servers, peers, post, runs } = context;
+  const { owner, other } = await misroute(t, context);
+  const watch = peers[ENTRY].watchOf(other);
+  const { node, epoch } = watch.lead;
+  const { engine } = servers[owner];
+  const submit = engine.submit.bind(engine);
+  t.mock.method(engine, "submit", (record, ...rest) => {
+    submit(record, ...rest);
+    if (record.kind !== "invoke" || watch.lead === undefined) return;
+    watch.interrupt();
+    watch.update({ leader: undefined, epoch });
+  });
+  const response = post("plain/run", "once");
+  await until(() => runs.includes("once"));
+  await changeRules(servers[0].engine, [{ ...SINGLETON, rule: undefined }]);
+  watch.update({ leader: node, epoch });
+  assert.equal((await response).error, "outcome-unknown");
+  assert.equal(runs.filter((each) => each === "once").length, 1);
+});
+
+it("does not forward a call onward under a rule that is not durable", async (t) => {
+  const context = await setUp(t);
+  const { other } = await misroute(t, context);
+  t.mock.method(context.servers[other].engine, "whenDurable", (_tell, reject) =>
+    reject(new HoldfastError("disk-full")),
+  );
+  assert.equal((await context.post("plain/run", "never")).error, "disk-full");
+  assert.ok(!context.runs.includes("never"));
+});
