@@ -12,6 +12,7 @@ import type { ServerLog } from "../logging/server-log.ts";
 import type { Recovery } from "../partition/processor.ts";
 import type { Notice } from "../server/partition-host.ts";
 import { MISSED_PINGS_MAX, PingWatch } from "./ping-watch.ts";
+import { watchActivity } from "./process-activity.ts";
 import type { FromProcess, Port, ProcessFailure, StartMessage, ToProcess } from "./process-messages.ts";
 
 /** The delay before a restart doubles from the first value to the second, until a process has run for the third, in ms. */
@@ -48,7 +49,7 @@ export type SupervisedParts = {
 
 export class SupervisedPartition {
   readonly number: number;
-  /** Resolves when the first process is ready, and rejects if it exits before that. */
+  /** Resolves when the first process is ready, and rejects if it exits before that. A frozen one is replaced. */
   readonly started: Promise<Recovery>;
   leader: PartitionLeader = { leader: undefined, epoch: 0 };
   /** The address of the process, if its log is shared. */
@@ -63,8 +64,9 @@ export class SupervisedPartition {
   #epoch = 0;
   #restartMs = RESTART_MS_MIN;
   #restart: NodeJS.Timeout | undefined;
-  /** Runs from when the process is ready until it exits, which includes a graceful stop. */
+  /** Runs until the process exits, which includes a graceful stop. */
   #pings: PingWatch | undefined;
+  #isUnresponsive = false;
   /** Ends the handover of a connection. Only one is in progress, so that a frozen process holds up only one client. */
   #endHandover: ((isAccepted: boolean) => void) | undefined;
 
@@ -144,6 +146,13 @@ export class SupervisedPartition {
     let failure: ProcessFailure | undefined;
     this.#child = child;
     this.#exited = exited.promise;
+    this.#isUnresponsive = false;
+    const isActive = watchActivity(child.pid);
+    const ping = (): void => {
+      if (!this.isReady && isActive()) this.#pings?.onResponse();
+      this.tell({ kind: "ping" });
+    };
+    this.#pings = new PingWatch(systemClock, ping, () => this.#killUnresponsive());
     child.on("message", (message: FromProcess) => {
       if (message.kind === "failed") failure = message.failure;
       else this.#receive(message);
@@ -168,11 +177,7 @@ export class SupervisedPartition {
         return parts.onFree();
       case "ready":
         this.#phase = "ready";
-        this.#pings = new PingWatch(
-          systemClock,
-          () => this.tell({ kind: "ping" }),
-          () => this.#killUnresponsive(),
-        );
+        this.#pings?.onResponse();
         if (this.#hasBeenReady) this.#write("info", "partition-restarted", "is ready again");
         this.#hasBeenReady = true;
         this.#starting.resolve(message.recovery);
@@ -194,6 +199,7 @@ export class SupervisedPartition {
   #killUnresponsive(): void {
     const text = `has not responded for ${MISSED_PINGS_MAX} seconds, so its process is being killed`;
     this.#write("error", "partition-unresponsive", text);
+    this.#isUnresponsive = true;
     this.#child?.kill("SIGKILL");
   }
 
@@ -203,8 +209,8 @@ export class SupervisedPartition {
     this.#phase = "spawned";
     if (this.isLeading) this.leader = { ...this.leader, leader: undefined };
     this.#endHandover?.(false);
-    this.#starting.reject(new PartitionStartError(this.number, failure));
-    if (this.#isStopping || !this.#hasBeenReady) return;
+    if (this.#isStopping || !(this.#hasBeenReady || this.#isUnresponsive))
+      return this.#starting.reject(new PartitionStartError(this.number, failure));
     if (failure.error === "data-moved")
       return this.#parts.onMoved(new PartitionStartError(this.number, failure));
     this.#parts.onLeader();
