@@ -54,9 +54,11 @@ export function HealthPage({ query }: { readonly query: Place["query"] }): JSX.E
   if (value === undefined)
     return unanswered(answer, { title: "Health", failed: "Could not load server health" });
   const { health, version, changed, cluster } = value;
+  // With several partitions, the server list shows the leader of each.
+  const leader = cluster?.partitions === undefined ? cluster?.servers[0]?.name : undefined;
   return (
     <Page title="Health" summary={summaryOf(health)} same={{ cli: ["health"], path: "/health" }}>
-      <Facts facts={healthFacts(health, cluster?.servers[0]?.name, at)} />
+      <Facts facts={healthFacts(health, leader, at)} />
       {cluster !== undefined && <Servers cluster={cluster} now={at} onDone={askAgain} />}
       {health.disk !== undefined && <Disk disk={health.disk} query={query} />}
       <h2>Versions</h2>

@@ -66,6 +66,36 @@ describe("the servers of a cluster", options, () => {
     assert.deepEqual([items[0]?.name, items[0]?.target, items[0]?.reason], ["otto", before, "a new disk"]);
   });
 
+  test("with partitions, shows which server leads which partitions", async (t) => {
+    const info = await harness.holdfast.admin.cluster();
+    const servers = (...names: string[]) =>
+      names.map((name, index) => ({
+        ...info.servers[0],
+        name,
+        role: index === 0 ? "leading" : "following",
+        behind: index === 0 ? 0 : 2,
+      }));
+    const partitions = [servers("a", "b"), servers("b", "a", "c"), servers("a"), servers()].map(
+      (each, id) => ({ id, servers: each }),
+    );
+    const page = await harness.open("/health", TOKENS["vera:viewer"]);
+    await page.route("**/cluster", (route) =>
+      route.fulfill({ json: { ...info, servers: partitions[0].servers, partitions } }),
+    );
+    t.after(() => page.unroute("**/cluster"));
+    await page.getByText("The leader of partition 3 did not respond.").waitFor();
+    await page.getByText("Partition 2 has no followers").waitFor();
+    const rows = await page.locator(".servers li").allInnerTexts();
+    assert.deepEqual(
+      rows.map((text) => text.replace(info.servers[0].version, "").replaceAll(/\s+/g, " ").trim()),
+      [
+        "a Leads partitions 0, 2 Follows partition 1 (2 entries behind)",
+        "b Leads partition 1 Follows partition 0 (2 entries behind)",
+        "c Leads no partitions Follows partition 1 (2 entries behind)",
+      ],
+    );
+  });
+
   test("are legible, work with a screen reader and fit the window", async () => {
     await harness.checkUse(["/health"]);
   });

@@ -1,5 +1,5 @@
 /** Lists the servers that share a log, with the leader, each follower's lag, and a handover button. */
-import type { ClusterInfo, ClusterServerInfo } from "@holdfast/client";
+import type { ClusterInfo, ClusterPartitionInfo, ClusterServerInfo } from "@holdfast/client";
 import { Name, Question, shownCount, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -15,28 +15,80 @@ type ServersProps = {
 };
 
 export function Servers({ cluster, now, onDone }: ServersProps): JSX.Element {
-  const { servers } = cluster;
+  const { servers, partitions } = cluster;
+  const all = [servers, ...(partitions ?? []).map((each) => each.servers)].flat();
+  const distinct = [...new Map(all.map((server) => [server.name, server])).values()];
   return (
     <>
       <h2>
-        Servers <span>{servers.length}</span>
+        Servers <span>{distinct.length}</span>
       </h2>
       <ul class="lines servers">
-        {servers.map((server) => (
+        {distinct.map((server) => (
           <li key={server.name}>
-            <Server server={server} now={now} />
+            {partitions === undefined ? (
+              <Server server={server} now={now} />
+            ) : (
+              <PartitionedServer server={server} partitions={partitions} />
+            )}
           </li>
         ))}
       </ul>
-      {servers.length === 1 ? (
+      {partitions?.map(({ id, servers: { length } }) =>
+        length === 0 || (length === 1 && distinct.length > 1) ? (
+          <p class="lead" key={id}>
+            <StateMark mark="fail" />{" "}
+            {length === 0
+              ? `The leader of partition ${id} did not respond.`
+              : `Partition ${id} has no followers, so no server can take over if its leader fails.`}
+          </p>
+        ) : null,
+      )}
+      {distinct.length === 1 ? (
         <p class="lead">
           <StateMark mark="fail" /> There are no followers, so no server can take over if this one fails.
         </p>
       ) : (
-        <HandOver leading={servers[0]?.name ?? ""} onDone={onDone} />
+        <HandOver leading={servers[0]?.name ?? ""} hasPartitions={partitions !== undefined} onDone={onDone} />
       )}
     </>
   );
+}
+
+/** Omits the address, because a server has a different one for each partition. */
+function PartitionedServer({
+  server: { name, version },
+  partitions,
+}: {
+  readonly server: ClusterServerInfo;
+  readonly partitions: readonly ClusterPartitionInfo[];
+}): JSX.Element {
+  const roles = partitions.flatMap(({ id, servers }) =>
+    servers.filter((each) => each.name === name).map(({ role, behind }) => ({ id, role, behind })),
+  );
+  const led = roles.filter(({ role }) => role === "leading");
+  const followed = roles.filter(({ role }) => role === "following");
+  const behind = followed.reduce((sum, each) => sum + each.behind, 0);
+  return (
+    <>
+      <strong>
+        <Name>{name}</Name>
+      </strong>
+      <span>
+        {led.length > 0 && <StateMark mark="run" />} Leads {partitionsText(led)}
+      </span>
+      <span>
+        {followed.length > 0 &&
+          `Follows ${partitionsText(followed)} (${behind === 0 ? "up to date" : `${shownCount(behind)} entries behind`})`}
+      </span>
+      <span class="more">{version}</span>
+    </>
+  );
+}
+
+function partitionsText(partitions: ReadonlyArray<{ readonly id: number }>): string {
+  if (partitions.length === 0) return "no partitions";
+  return `${partitions.length === 1 ? "partition" : "partitions"} ${partitions.map(({ id }) => id).join(", ")}`;
 }
 
 function Server({
@@ -66,9 +118,11 @@ function Server({
 
 function HandOver({
   leading,
+  hasPartitions,
   onDone,
 }: {
   readonly leading: string;
+  readonly hasPartitions: boolean;
   readonly onDone: () => void;
 }): JSX.Element | null {
   const { admin } = useSession();
@@ -76,14 +130,18 @@ function HandOver({
   const [said, setSaid] = useState("");
   const { isBusy, problem, perform } = useWork();
   if (!useMay("operator")) return null;
+  const role = hasPartitions ? "the leader of partition 0" : "the leader";
+  const takeOver = hasPartitions
+    ? "the other servers take over all of its partitions"
+    : "another server takes over all work";
   const handOver = (reason = ""): Promise<void> =>
     perform(async () => {
       setSaid("");
       const next = (await withReason(admin, reason).handOver()).servers[0]?.name ?? "";
       setSaid(
         next === leading
-          ? `No other server took over. ${leading} is still the leader.`
-          : `${next} is now the leader.`,
+          ? `No other server took over. ${leading} is still ${role}.`
+          : `${next} is now ${role}.`,
       );
       onDone();
     });
@@ -106,8 +164,8 @@ function HandOver({
           onEnd={() => setIsAsked(false)}
         >
           <p>
-            {leading} finishes the requests that it has accepted, and another server takes over all work. No
-            requests fail, but some may be briefly delayed.
+            {leading} finishes the requests that it has accepted, and {takeOver}. No requests fail, but some
+            may be briefly delayed.
           </p>
         </Question>
       )}
