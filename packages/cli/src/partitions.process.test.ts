@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { hash } from "node:crypto";
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -115,6 +116,14 @@ test("a frozen process is replaced, and the request that was forwarded to it com
   assert.deepEqual(new Set(totals), new Set([1, 2]));
   await until(() => server.output.includes("Partition 1 has not responded for 15 seconds"));
   assert.deepEqual([isRunning(responsive), isRunning(frozen)], [true, false]);
+});
+
+test("the serve command does not load the supervisor in advance", () => {
+  const script = `import { registerHooks } from "node:module";
+    registerHooks({ load: (url, context, next) => (console.log(url), next(url, context)) });
+    await import(${JSON.stringify(import.meta.resolve("./commands/serve.ts"))});`;
+  const loaded = execFileSync(process.execPath, ["--input-type=module", "-e", script], { encoding: "utf8" });
+  assert.deepEqual(loaded.match(/(?<=\/server\/src\/supervisor\/).*/g), ["partition-start-error.ts"]);
 });
 
 test("a server does not start on data with another layout", async (t) => {

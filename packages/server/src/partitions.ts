@@ -1,5 +1,3 @@
-/** The parts of a server with several partitions that the `holdfast` command needs. This is not a public API. */
-export { runPartitionProcess } from "./supervisor/partition-process.ts";
+/** The parts of partitioning that the `holdfast` command needs even with one partition. This is not a public API. */
 export { hasPartitions } from "./server/stored-layout.ts";
-export { PartitionStartError } from "./supervisor/supervised-partition.ts";
-export { startSupervisor, type RunningSupervisor } from "./supervisor/supervisor.ts";
+export { PartitionStartError } from "./supervisor/partition-start-error.ts";

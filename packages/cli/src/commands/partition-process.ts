@@ -1,6 +1,6 @@
 import { flushCompileCache } from "node:module";
 
-import { runPartitionProcess } from "@holdfast/server/partitions";
+import { runPartitionProcess } from "@holdfast/server/supervisor";
 
 import { defineCommand, type Command } from "../command.ts";
 import { failureOf } from "../failure.ts";

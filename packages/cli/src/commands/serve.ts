@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { connect, type RegisterDeploymentRequest } from "@holdfast/client";
 import { shownLine } from "@holdfast/protocol";
 import { startServer, type ClusterPart, type LoadedConfig, type ServerOptions } from "@holdfast/server";
-import { hasPartitions, startSupervisor, type RunningSupervisor } from "@holdfast/server/partitions";
+import { hasPartitions } from "@holdfast/server/partitions";
+import type { RunningSupervisor } from "@holdfast/server/supervisor";
 
 import { defineCommand, type Command } from "../command.ts";
 import { failureLines, failureOf } from "../failure.ts";
@@ -102,6 +103,7 @@ async function start(options: ServerOptions): Promise<Started> {
     const server = await startServer(options);
     return Object.assign(server, { recovery: server.engine.recovery });
   }
+  const { startSupervisor } = await import("@holdfast/server/supervisor");
   const { file, args } = selfCommand();
   return await startSupervisor({ ...options, program: { file, args: [...args, "partition-process"] } });
 }

@@ -11,6 +11,7 @@ import type { LogLine } from "../logging/log-line.ts";
 import type { ServerLog } from "../logging/server-log.ts";
 import type { Recovery } from "../partition/processor.ts";
 import type { Notice } from "../server/partition-host.ts";
+import { PartitionStartError } from "./partition-start-error.ts";
 import { MISSED_PINGS_MAX, PingWatch } from "./ping-watch.ts";
 import { watchActivity } from "./process-activity.ts";
 import type { FromProcess, Port, ProcessFailure, StartMessage, ToProcess } from "./process-messages.ts";
@@ -20,17 +21,6 @@ const [RESTART_MS_MIN, RESTART_MS_MAX, STABLE_MS] = [50, 10_000, 60_000];
 
 /** The command that calls `runPartitionProcess`. */
 export type PartitionProgram = { readonly file: string; readonly args: readonly string[] };
-
-/** A partition could not start. */
-export class PartitionStartError extends Error {
-  override readonly name = "PartitionStartError";
-  readonly failure: ProcessFailure;
-
-  constructor(partition: number, failure: ProcessFailure) {
-    super(`Partition ${partition}: ${failure.message}`);
-    this.failure = failure;
-  }
-}
 
 export type SupervisedParts = {
   readonly program: PartitionProgram;

@@ -1,0 +1,12 @@
+import type { ProcessFailure } from "./process-messages.ts";
+
+/** A partition could not start. */
+export class PartitionStartError extends Error {
+  override readonly name = "PartitionStartError";
+  readonly failure: ProcessFailure;
+
+  constructor(partition: number, failure: ProcessFailure) {
+    super(`Partition ${partition}: ${failure.message}`);
+    this.failure = failure;
+  }
+}
