@@ -93,6 +93,7 @@ export type {
   Role,
   BackfillRequest,
   BackfillResponse,
+  DeletedSubscription,
   ScheduleFilter,
   ScheduleInfo,
   ScheduleOptions,

@@ -158,6 +158,7 @@ export {
 } from "./admin/incidents.ts";
 export { INCIDENT_EVENT_KINDS, type IncidentDetail, type IncidentEvent } from "./admin/incident-timeline.ts";
 export type {
+  DeletedSubscription,
   KafkaClusterInfo,
   KafkaProperties,
   RecordFailure,

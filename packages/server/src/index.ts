@@ -4,6 +4,7 @@ export {
   HoldfastError,
   StreamItems,
   type CancelStreamOptions,
+  type DeletedSubscription,
   type EmitResponse,
   type EmitResult,
   type EventToSend,

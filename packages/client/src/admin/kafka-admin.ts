@@ -1,4 +1,5 @@
 import type {
+  DeletedSubscription,
   KafkaClusterInfo,
   KafkaProperties,
   SubscriptionDetail,
@@ -30,7 +31,7 @@ export class SubscriptionAdmin implements Subscriptions {
     return this.#transport.json(["subscriptions", id]);
   }
 
-  delete(id: string): Promise<Pick<SubscriptionInfo, "id" | "groupId" | "warnings">> {
+  delete(id: string): Promise<DeletedSubscription> {
     return this.#transport.json(["subscriptions", id], { method: "DELETE" });
   }
 }

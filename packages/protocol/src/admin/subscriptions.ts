@@ -57,6 +57,9 @@ export type SubscriptionDetail = SubscriptionInfo & {
   readonly failures: readonly RecordFailure[];
 };
 
+/** The result of deleting a subscription. */
+export type DeletedSubscription = Pick<SubscriptionInfo, "id" | "groupId" | "warnings">;
+
 /** Manages the subscriptions that invoke a handler for each record of a Kafka topic. */
 export interface Subscriptions {
   /**
@@ -68,5 +71,5 @@ export interface Subscriptions {
   list(): Promise<readonly SubscriptionInfo[]>;
   get(id: string): Promise<SubscriptionDetail>;
   /** Deletes a subscription. Its invocations keep running. `warnings` reports final offsets that were not committed. */
-  delete(id: string): Promise<Pick<SubscriptionInfo, "id" | "groupId" | "warnings">>;
+  delete(id: string): Promise<DeletedSubscription>;
 }

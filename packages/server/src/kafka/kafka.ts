@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { DocumentChange } from "@holdfast/engine";
 import {
   HoldfastError,
+  type DeletedSubscription,
   type KafkaClusterInfo,
   type KafkaProperties,
   type RecordFailure,
@@ -192,10 +193,7 @@ export class Kafka {
     });
   }
 
-  deleteSubscription(
-    id: string,
-    audit: Audit,
-  ): Promise<Pick<SubscriptionInfo, "id" | "groupId" | "warnings">> {
+  deleteSubscription(id: string, audit: Audit): Promise<DeletedSubscription> {
     return this.#change(async () => {
       const { subscription, reader } = this.#find(id);
       await reader.close();
