@@ -18,7 +18,7 @@ import { closeExecutions } from "../rules/streams.ts";
 import type { Tables } from "../tables/tables.ts";
 import { GrowthError } from "./growth-error.ts";
 
-/** The slices that end by themselves. The limit queues and the backlog are rebuilt instead. */
+/** The kinds of sliced work that growth runs to completion. The limit queues and the backlog are rebuilt instead. */
 const FINISHED: ReadonlySet<TimerRow["kind"]> = new Set([
   "tasks",
   "deadlock",

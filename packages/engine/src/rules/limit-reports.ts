@@ -34,7 +34,7 @@ import { sendMessage } from "./partition-outbox.ts";
 import { continueLater } from "./slices.ts";
 import { clearTimer } from "./timers.ts";
 
-/** The maximum number of permits that a bucket requests at once. It bounds the work of a grant. */
+/** The maximum number of permits that a bucket requests in one report. This limit bounds the work of a grant. */
 const WANTED_MAX = 1_000;
 
 /** Call this when the rules of these services may have changed, before any invocation starts under the new rules. */

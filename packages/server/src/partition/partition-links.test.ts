@@ -30,7 +30,7 @@ it("retries the removal of acknowledged messages if its record is rejected after
   assert.equal(tables.partitions.link(1).head, received + 1);
 });
 
-/** Returns the links of a partition whose records are applied at once, and become durable when the test says so. */
+/** Returns the links of a partition whose records are applied immediately. The test controls when they become durable. */
 function linksOf(world) {
   const clock = new VirtualClock(0);
   const outcomes: Array<() => void> = [];
