@@ -10,15 +10,10 @@ import { BusyMap } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
 import type { Lead } from "./leader-watch.ts";
+import { dialLink } from "./link-handshake.ts";
 import { LINK_PROTOCOL, LinkSocket } from "./link-socket.ts";
 import type { FromLeader, LinkedAnswer, LinkedRequest, ToLeader } from "./linked-calls.ts";
-import { PARTITION_HEADER, type PeerClient } from "./peer-link.ts";
-
-/** The delay before reconnecting to an unreachable leader, in ms. */
-export const RETRY_MS = 50;
-/** The status returned by a server that is not the leader. */
-export const MISDIRECTED = 421;
-const CONNECT_MS = 10_000;
+import { MISDIRECTED, RETRY_MS, type PeerClient } from "./peer-link.ts";
 
 /**
  * The leader's response, or the reason why there is none:
@@ -99,37 +94,19 @@ export class CallLink {
   }
 
   #dial(): void {
-    const headers = {
-      connection: "upgrade",
-      upgrade: LINK_PROTOCOL,
-      [PARTITION_HEADER]: this.#partition ?? "",
-    };
-    const asked = this.#client.request(this.#lead.node, { headers });
-    const stopWaiting = this.#clock.after(CONNECT_MS, () => asked.destroy());
-    let isSettled = false;
-    const settle = (): boolean => {
-      stopWaiting();
-      const isFirst = !isSettled;
-      isSettled = true;
-      return isFirst;
-    };
-    this.#stopDialing = () => {
-      settle();
-      asked.destroy();
-    };
-    asked.on("upgrade", (_answer, socket, begun) => {
-      if (settle()) this.#connected(socket, begun);
-      else socket.destroy();
+    this.#stopDialing = dialLink({
+      client: this.#client,
+      clock: this.#clock,
+      node: this.#lead.node,
+      protocol: LINK_PROTOCOL,
+      partition: this.#partition,
+      onOpen: (socket, begun) => this.#connected(socket, begun),
+      onFailed: (status) => {
+        this.#isUnsupported = status !== undefined && status !== MISDIRECTED;
+        if (this.#isUnsupported) this.#giveBack("unsupported");
+        else this.#pause();
+      },
     });
-    asked.on("response", (answer) => {
-      answer.resume();
-      if (!settle()) return;
-      this.#isUnsupported = answer.statusCode !== MISDIRECTED;
-      if (this.#isUnsupported) this.#giveBack("unsupported");
-      else this.#pause();
-    });
-    asked.on("error", () => settle() && this.#pause());
-    asked.end();
   }
 
   #pause(): void {
@@ -168,7 +145,6 @@ export class CallLink {
       },
     });
     const connection = { socket, sent };
-    this.#client.keep(raw);
     this.#connections.add(connection);
     this.#current = connection;
     this.#stopDialing = undefined;

@@ -14,11 +14,10 @@ import { ReceiveBudget } from "../http/receive-budget.ts";
 import { readBody } from "../http/request-body.ts";
 import { sendError } from "../http/response.ts";
 import { turns } from "../partition/testing/partition-harness.ts";
-import { RETRY_MS } from "./call-link.ts";
 import { forwarding, receiveForwarded } from "./forwarding.ts";
 import { LeaderWatch } from "./leader-watch.ts";
 import { receiveCalls } from "./linked-calls.ts";
-import { PeerClient, PeerServer } from "./peer-link.ts";
+import { PeerClient, PeerServer, RETRY_MS } from "./peer-link.ts";
 
 const SECRET = Buffer.alloc(32, 7);
 const rules = { hosts: ["localhost"], refuseCrossSite: true, origins: [] };

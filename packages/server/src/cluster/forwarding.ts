@@ -21,10 +21,10 @@ import {
 import type { ReceiveBudget } from "../http/receive-budget.ts";
 import { readBody } from "../http/request-body.ts";
 import { sendError } from "../http/response.ts";
-import { CallLink, MISDIRECTED, RETRY_MS, type LinkOutcome } from "./call-link.ts";
+import { CallLink, type LinkOutcome } from "./call-link.ts";
 import type { Lead, LeaderWatch } from "./leader-watch.ts";
 import { outOfReach } from "./node.ts";
-import type { PeerClient, PeerHandler } from "./peer-link.ts";
+import { MISDIRECTED, RETRY_MS, type PeerClient, type PeerHandler } from "./peer-link.ts";
 
 /** How long a request waits for a leader, in ms. */
 const PATIENCE_MS = 30_000;

@@ -6,8 +6,9 @@ import { BusyMap } from "@holdfast/protocol";
 
 import type { Forwarded, HttpHandler, WholeResponse } from "../http/exchange.ts";
 import { sendError } from "../http/response.ts";
+import { acceptLink } from "./link-handshake.ts";
 import { LINK_PROTOCOL, LinkSocket } from "./link-socket.ts";
-import { PARTITION_HEADER, type UpgradeHandler } from "./peer-link.ts";
+import type { UpgradeHandler } from "./peer-link.ts";
 
 export type LinkedRequest = {
   readonly method: string;
@@ -36,18 +37,8 @@ export function receiveCalls(
   partition?: number,
 ): UpgradeHandler {
   return (upgrade, socket, begun) => {
-    const isIntended = (upgrade.headers[PARTITION_HEADER] ?? "") === String(partition ?? "");
-    const refusal =
-      upgrade.headers.upgrade !== LINK_PROTOCOL
-        ? "400 Bad Request"
-        : (ingress() === undefined || !isIntended) && "421 Misdirected Request";
-    if (refusal !== false) {
-      socket.end(`HTTP/1.1 ${refusal}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`);
-      return;
-    }
-    socket.write(
-      `HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${LINK_PROTOCOL}\r\n\r\n`,
-    );
+    const isLeading = ingress() !== undefined;
+    if (!acceptLink(upgrade, socket, { protocol: LINK_PROTOCOL, partition, isLeading })) return;
     const open = new BusyMap<number, LinkedResponse>();
     const take = (number: number, request: LinkedRequest, body: Uint8Array): void => {
       const handler = ingress();

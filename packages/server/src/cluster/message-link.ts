@@ -1,19 +1,15 @@
 /** Carries the messages between two partitions over a peer connection, and reconnects while the sender is the leader. */
 
-import type { IncomingMessage } from "node:http";
-import type { Socket } from "node:net";
-
 import type { Clock } from "../base/clock.ts";
 import type { PartitionLinks, Progress } from "../partition/partition-links.ts";
-import { RETRY_MS } from "./call-link.ts";
 import type { Lead, LeaderWatch } from "./leader-watch.ts";
+import { acceptLink, dialLink } from "./link-handshake.ts";
 import { LinkSocket } from "./link-socket.ts";
-import { PARTITION_HEADER, type PeerClient, type UpgradeHandler } from "./peer-link.ts";
+import { RETRY_MS, type PeerClient, type UpgradeHandler } from "./peer-link.ts";
 
 /** The value of the `upgrade` header in the request that opens a link. */
 export const MESSAGES_PROTOCOL = "holdfast-messages/1";
 const FROM_HEADER = "x-holdfast-from-partition";
-const CONNECT_MS = 10_000;
 /** The delay doubles after each connection that was short-lived, up to this value in ms. */
 const RETRY_MS_MAX = 1_000;
 
@@ -50,41 +46,41 @@ export async function keepSending(route: MessageRoute, signal: AbortSignal): Pro
 /** Resolves when the connection has failed or closed. */
 function sendTo({ node }: Lead, route: MessageRoute, signal: AbortSignal): Promise<void> {
   const { from, to, links, client, clock } = route;
+  if (signal.aborted) return Promise.resolve();
   const { promise, resolve } = Promise.withResolvers<void>();
-  const headers = {
-    connection: "upgrade",
-    upgrade: MESSAGES_PROTOCOL,
-    [FROM_HEADER]: from,
-    [PARTITION_HEADER]: to,
+  let socket: LinkSocket<BatchHead, Progress> | undefined;
+  const cancelDial = dialLink({
+    client,
+    clock,
+    node,
+    protocol: MESSAGES_PROTOCOL,
+    partition: to,
+    headers: { [FROM_HEADER]: from },
+    onFailed: () => resolve(),
+    onOpen: (raw, begun) => {
+      socket = new LinkSocket(raw, begun, {
+        onMessage: (progress) => endpoint.receive(progress),
+        onClosed: () => {
+          endpoint.closed();
+          resolve();
+        },
+      });
+      const endpoint = links.openOutgoing(to, {
+        send: ({ first, configVersion, messages }) => {
+          const lengths = messages.map(({ length }) => length);
+          socket?.send({ first, configVersion, lengths }, Buffer.concat(messages));
+        },
+        close,
+      });
+    },
+  });
+  const close = (): void => {
+    cancelDial();
+    if (socket === undefined) resolve();
+    else socket.close();
   };
-  const request = client.request(node, { headers, signal });
-  const stopWaiting = clock.after(CONNECT_MS, () => request.destroy());
-  request.on("error", () => resolve());
-  request.on("response", (response) => {
-    response.resume();
-    resolve();
-  });
-  request.on("upgrade", (_response, raw, begun) => {
-    stopWaiting();
-    client.keep(raw);
-    const close = (): void => socket.close();
-    const socket = new LinkSocket<BatchHead, Progress>(raw, begun, {
-      onMessage: (progress) => endpoint.receive(progress),
-      onClosed: () => {
-        signal.removeEventListener("abort", close);
-        endpoint.closed();
-        resolve();
-      },
-    });
-    signal.addEventListener("abort", close);
-    const endpoint = links.openOutgoing(to, {
-      send: ({ messages, ...head }) =>
-        socket.send({ ...head, lengths: messages.map(({ length }) => length) }, Buffer.concat(messages)),
-      close,
-    });
-  });
-  request.end();
-  return promise.finally(stopWaiting);
+  signal.addEventListener("abort", close);
+  return promise.finally(() => signal.removeEventListener("abort", close));
 }
 
 /** The links of this process's partition, and a signal that aborts when the process stops being its leader. */
@@ -92,20 +88,17 @@ export type LeadingLinks = { readonly links: PartitionLinks; readonly over: Abor
 
 /** Accepts message links from other partitions. `leading` returns undefined while this process is not the leader. */
 export function receiveMessages(partition: number, leading: () => LeadingLinks | undefined): UpgradeHandler {
-  return ({ headers }: IncomingMessage, raw: Socket, begun: Buffer) => {
+  return (upgrade, raw, begun) => {
     const current = leading();
-    if (current === undefined || Number(headers[PARTITION_HEADER]) !== partition) {
-      raw.end("HTTP/1.1 421 Misdirected Request\r\nconnection: close\r\ncontent-length: 0\r\n\r\n");
+    const isLeading = current !== undefined;
+    if (!acceptLink(upgrade, raw, { protocol: MESSAGES_PROTOCOL, partition, isLeading }) || !isLeading)
       return;
-    }
-    raw.write(
-      `HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${MESSAGES_PROTOCOL}\r\n\r\n`,
-    );
     const close = (): void => socket.close();
     const socket = new LinkSocket<Progress, BatchHead>(raw, begun, {
-      onMessage: ({ lengths, ...head }, body) => {
+      onMessage: ({ first, configVersion, lengths }, body) => {
         let end = 0;
-        endpoint.receive({ ...head, messages: lengths.map((length) => body.subarray(end, (end += length))) });
+        const messages = lengths.map((length) => body.subarray(end, (end += length)));
+        endpoint.receive({ first, configVersion, messages });
       },
       onClosed: () => {
         current.over.removeEventListener("abort", close);
@@ -113,7 +106,7 @@ export function receiveMessages(partition: number, leading: () => LeadingLinks |
       },
     });
     current.over.addEventListener("abort", close);
-    const endpoint = current.links.openIncoming(Number(headers[FROM_HEADER]), {
+    const endpoint = current.links.openIncoming(Number(upgrade.headers[FROM_HEADER]), {
       send: (progress) => socket.send(progress),
       close,
     });

@@ -8,12 +8,11 @@ import type { Clock } from "../base/clock.ts";
 import type { PartitionCalls } from "../engine/partition-calls.ts";
 import type { HttpHandler } from "../http/exchange.ts";
 import type { PartitionLinks } from "../partition/partition-links.ts";
-import { MISDIRECTED } from "./call-link.ts";
 import { forwarding, type ForwardingOptions } from "./forwarding.ts";
 import { LeaderWatch } from "./leader-watch.ts";
 import { keepSending, MESSAGES_PROTOCOL, receiveMessages, type LeadingLinks } from "./message-link.ts";
 import type { Node } from "./node.ts";
-import { PeerClient, type PeerHandler, type UpgradeHandler } from "./peer-link.ts";
+import { MISDIRECTED, PeerClient, type PeerHandler, type UpgradeHandler } from "./peer-link.ts";
 import { PROCEDURE_HEADER, ProcedureLink } from "./procedure-link.ts";
 
 /** The leader of a partition. The epoch increases with each new leader. */

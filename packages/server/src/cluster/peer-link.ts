@@ -5,7 +5,14 @@
  */
 
 import { once } from "node:events";
-import type { ClientRequest, IncomingMessage, RequestOptions, Server, ServerResponse } from "node:http";
+import type {
+  ClientRequest,
+  IncomingHttpHeaders,
+  IncomingMessage,
+  RequestOptions,
+  Server,
+  ServerResponse,
+} from "node:http";
 import { Agent, createServer, request } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
 
@@ -22,8 +29,17 @@ const SERVER_IDLE_MS = 60_000;
 /** Larger than the headers that any server accepts from its clients. */
 const HEADER_BYTES_MAX = 1024 * 1024;
 
-/** Names the partition that an upgrade request is meant for, because a port can be reused by another partition's process. */
+/** The delay before reconnecting to an unreachable leader, in ms. */
+export const RETRY_MS = 50;
+/** The status returned by a server that is not the leader. */
+export const MISDIRECTED = 421;
+/** Names the partition that a request is meant for, because a port can be reused by another partition's process. */
 export const PARTITION_HEADER = "x-holdfast-to-partition";
+
+/** `partition` is undefined if the server has only one. */
+export function isForPartition(headers: IncomingHttpHeaders, partition: number | undefined): boolean {
+  return (headers[PARTITION_HEADER] ?? "") === String(partition ?? "");
+}
 
 export type PeerHandler = (req: IncomingMessage, res: ServerResponse) => void;
 export type UpgradeHandler = (req: IncomingMessage, socket: Socket, begun: Buffer) => void;

@@ -9,9 +9,8 @@ import { HoldfastError } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
 import type { CallOptions, PartitionCalls, Procedure } from "../engine/partition-calls.ts";
-import { MISDIRECTED, RETRY_MS } from "./call-link.ts";
 import type { Lead, LeaderWatch } from "./leader-watch.ts";
-import { PARTITION_HEADER, type PeerClient } from "./peer-link.ts";
+import { isForPartition, MISDIRECTED, PARTITION_HEADER, RETRY_MS, type PeerClient } from "./peer-link.ts";
 
 export const PROCEDURE_HEADER = "x-holdfast-procedure";
 const TIMEOUT_MS = 10_000;
@@ -109,7 +108,7 @@ export class ProcedureLink implements PartitionCalls {
   async receive(req: IncomingMessage, res: ServerResponse): Promise<void> {
     const run = this.#procedures.get(String(req.headers[PROCEDURE_HEADER]));
     // A new leader registers its procedures while it starts.
-    if (run === undefined || Number(req.headers[PARTITION_HEADER]) !== this.placement.partition) {
+    if (run === undefined || !isForPartition(req.headers, this.placement.partition)) {
       res.writeHead(MISDIRECTED).end();
       return;
     }

@@ -5,12 +5,11 @@ import type { IncomingHttpHeaders } from "node:http";
 import { MINUTE, type ClusterInfo, type ClusterPartitionInfo } from "@holdfast/protocol";
 
 import { systemClock } from "../base/clock.ts";
-import { MISDIRECTED } from "../cluster/call-link.ts";
 import { planMoves, SteadyMove } from "../cluster/leader-balance.ts";
 import type { Member } from "../cluster/member.ts";
 import type { Node } from "../cluster/node.ts";
 import type { PartitionLeader } from "../cluster/partition-peers.ts";
-import { PARTITION_HEADER, type PeerHandler } from "../cluster/peer-link.ts";
+import { isForPartition, MISDIRECTED, PARTITION_HEADER, type PeerHandler } from "../cluster/peer-link.ts";
 import { REPORT_HEADER, type Roster } from "../cluster/roster.ts";
 import type { PartitionCalls, Procedure } from "../engine/partition-calls.ts";
 import type { ServerLog } from "../logging/server-log.ts";
@@ -92,8 +91,7 @@ export class ClusterPartition implements Disposable {
     const next = this.#parts.host.peers.requests(others);
     return (req, res) => {
       if (req.headers[LEADERS_HEADER] !== undefined && req.headers[REPORT_HEADER] !== undefined) {
-        if (req.headers[PARTITION_HEADER] !== String(this.number))
-          return void res.writeHead(MISDIRECTED).end();
+        if (!isForPartition(req.headers, this.number)) return void res.writeHead(MISDIRECTED).end();
         this.learn(req.headers);
         res.setHeaders(new Map(Object.entries(this.headers())));
       }

@@ -5,7 +5,7 @@ import { buffer } from "node:stream/consumers";
 import { deserialize, serialize } from "node:v8";
 
 import type { Node } from "../cluster/node.ts";
-import { PARTITION_HEADER, type PeerClient, type PeerHandler } from "../cluster/peer-link.ts";
+import { isForPartition, PARTITION_HEADER, type PeerClient, type PeerHandler } from "../cluster/peer-link.ts";
 import { sample, type Sample } from "../metrics/sample.ts";
 import type { PartitionHost } from "./partition-host.ts";
 
@@ -42,7 +42,7 @@ export function serveSamples(
 ): PeerHandler {
   return (req, res) => {
     if (req.headers[SAMPLES_HEADER] === undefined) others(req, res);
-    else if (req.headers[PARTITION_HEADER] !== String(partition)) res.destroy();
+    else if (!isForPartition(req.headers, partition)) res.destroy();
     else
       measure().then(
         (samples) => res.end(serialize(samples)),
