@@ -22,11 +22,9 @@ import { MISDIRECTED, RETRY_MS, type PeerClient } from "./peer-link.ts";
  * - "lost": The leader may have received the request.
  * - "unsupported": The leader runs an older version, which needs a separate connection for each request.
  */
-export type LinkOutcome =
-  | (LinkedAnswer & { readonly body: Uint8Array })
-  | "unreachable"
-  | "lost"
-  | "unsupported";
+export type LinkOutcome = LinkResponse | "unreachable" | "lost" | "unsupported";
+
+export type LinkResponse = { readonly answer: LinkedAnswer; readonly body: Uint8Array };
 
 export type LinkedCall = {
   readonly request: LinkedRequest;
@@ -135,7 +133,7 @@ export class CallLink {
       onMessage: ({ number, answer }, body) => {
         const call = sent.get(number);
         sent.delete(number);
-        call?.settle(answer === undefined ? "unreachable" : { ...answer, body });
+        call?.settle(answer === undefined ? "unreachable" : { answer, body });
         if (answer === undefined && this.#current === connection) this.#pause();
       },
       onClosed: () => {

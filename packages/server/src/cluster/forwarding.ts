@@ -21,7 +21,7 @@ import {
 import type { ReceiveBudget } from "../http/receive-budget.ts";
 import { readBody } from "../http/request-body.ts";
 import { sendError } from "../http/response.ts";
-import { CallLink, type LinkOutcome } from "./call-link.ts";
+import { CallLink, type LinkResponse } from "./call-link.ts";
 import type { Lead, LeaderWatch } from "./leader-watch.ts";
 import { outOfReach } from "./node.ts";
 import { MISDIRECTED, RETRY_MS, type PeerClient, type PeerHandler } from "./peer-link.ts";
@@ -45,6 +45,8 @@ const PASSING = new Set(["overloaded", "disk-full", "rate-limited"]);
 const PASSING_BY_STATUS: Readonly<Record<number, string>> = { 429: "overloaded", 507: "disk-full" };
 /** Hop-by-hop headers, which belong to a connection and not to the request. */
 const HOP_HEADERS = new Set(["connection", "keep-alive", "transfer-encoding", "upgrade", "expect", "date"]);
+/** The result of `headersOf` for frozen headers, which the requests of a plain connection share. */
+const PREPARED_HEADERS = new WeakMap<IncomingHttpHeaders, IncomingHttpHeaders>();
 
 type Source = Extract<ErrorSource, "ingress" | "admin">;
 
@@ -154,7 +156,7 @@ async function forward(
   const notReady = (reason: string): HoldfastError =>
     mayBeAccepted ? lostAnswer() : noLeader(reason, partition);
   while (!request.isOver) {
-    const lead = await watch.next(PATIENCE_MS, after);
+    const lead = watch.leadAfter(after) ?? (await watch.next(PATIENCE_MS, after));
     if (request.isOver || res.destroyed) return;
     if (lead === undefined) throw notReady("the cluster has no leader");
     const forwarded = isRepeated ? { ...origin, isRepeated, ageMs: clock.elapsed() - firstSentAt } : origin;
@@ -206,10 +208,13 @@ function lostAnswer(): HoldfastError {
 }
 
 function headersOf({ req, body }: Request): IncomingHttpHeaders {
+  const known = PREPARED_HEADERS.get(req.headers);
+  if (known?.["content-length"] === String(body.length)) return known;
   const headers: IncomingHttpHeaders = {};
   for (const [name, value] of Object.entries(req.headers))
     if (value !== undefined && !HOP_HEADERS.has(name)) headers[name] = value;
   headers["content-length"] = String(body.length);
+  if (Object.isFrozen(req.headers)) PREPARED_HEADERS.set(req.headers, headers);
   return headers;
 }
 
@@ -217,40 +222,45 @@ function headersOf({ req, body }: Request): IncomingHttpHeaders {
 function overLinks(options: ForwardingOptions): Attempt {
   const links = new WeakMap<Lead, CallLink>();
   const toOlderLeader = overHttp(options);
-  return async (lead, request, forwarded, until) => {
-    const { req, res, body } = request;
-    const link = links.get(lead) ?? new CallLink(options.clock, options.client, lead, options.partition);
+  const open = (lead: Lead): CallLink => {
+    const link = new CallLink(options.clock, options.client, lead, options.partition);
     links.set(lead, link);
-    const outcome = await new Promise<LinkOutcome>((settle) => {
-      const { method = "GET", url = "/" } = req;
-      request.giveUp = link.send({
+    return link;
+  };
+  return (lead, request, forwarded, until) =>
+    new Promise((resolve) => {
+      const { method = "GET", url = "/" } = request.req;
+      request.giveUp = (links.get(lead) ?? open(lead)).send({
         request: { method, url, headers: headersOf(request), forwarded },
-        body,
+        body: request.body,
         until,
-        settle,
+        settle: (outcome) => {
+          // Defer the HTTP attempt until `send` has returned, because both set `giveUp`.
+          if (outcome === "unsupported")
+            resolve(Promise.resolve().then(() => toOlderLeader(lead, request, forwarded, until)));
+          else resolve(typeof outcome === "string" ? outcome : answerOf(outcome, request.res));
+        },
       });
     });
-    if (outcome === "unsupported") return toOlderLeader(lead, request, forwarded, until);
-    if (typeof outcome === "string") return outcome;
-    const { status, headers, refusal } = outcome;
-    const passOn = (): boolean => {
+}
+
+function answerOf({ answer: { status, headers, refusal }, body }: LinkResponse, res: HttpResponse): Answer {
+  return {
+    // A pause stays in effect under a new leader, so do not wait for a handover after a "paused" rejection.
+    isUnavailable:
+      status === UNAVAILABLE &&
+      refusal !== undefined &&
+      refusal !== "paused" &&
+      !headers.includes(FINAL_HEADER),
+    refusal,
+    passOn: () => {
       if (res.headersSent || res.destroyed) return true;
       // This server's metrics count the request, so they must also count its rejection.
       if (refusal !== undefined) res.refusal = refusal;
-      res.writeHead(status, [...headers]);
-      res.end(outcome.body);
+      res.writeHead(status, headers);
+      res.end(body);
       return true;
-    };
-    return {
-      // A pause stays in effect under a new leader, so do not wait for a handover after a "paused" rejection.
-      isUnavailable:
-        status === UNAVAILABLE &&
-        refusal !== undefined &&
-        refusal !== "paused" &&
-        !headers.includes(FINAL_HEADER),
-      refusal,
-      passOn,
-    };
+    },
   };
 }
 

@@ -48,11 +48,17 @@ export class LeaderWatch {
     this.#lead = { ...this.#lead, over: this.#over.signal };
   }
 
+  /** Returns the current leader if its epoch is later than `epoch`. */
+  leadAfter(epoch: number): Lead | undefined {
+    return this.#lead !== undefined && this.#lead.epoch > epoch ? this.#lead : undefined;
+  }
+
   /** Waits for a leader whose epoch is later than `after`. Returns undefined if that takes longer than `ms`. */
   async next(ms: number, after = 0): Promise<Lead | undefined> {
     const until = this.#clock.elapsed() + ms;
     for (;;) {
-      if (this.#lead !== undefined && this.#lead.epoch > after) return this.#lead;
+      const lead = this.leadAfter(after);
+      if (lead !== undefined) return lead;
       const left = until - this.#clock.elapsed();
       if (left <= 0) return undefined;
       await new Promise<void>((resolve) => {

@@ -10,6 +10,8 @@ export const LINK_PROTOCOL = "holdfast-calls/1";
 const LENGTHS_BYTES = 8;
 /** The idle time after which the operating system sends TCP keepalive probes, in ms. */
 const KEEP_ALIVE_MS = 30_000;
+/** Up to this size, copying a body into its frame is cheaper than writing a second buffer. */
+const COPIED_BYTES_MAX = 2_048;
 const EMPTY = new Uint8Array(0);
 
 export type LinkListener<Head> = {
@@ -47,12 +49,15 @@ export class LinkSocket<Sent, Received> {
       setImmediate(() => socket.uncork());
     }
     const text = JSON.stringify(head);
-    const first = Buffer.allocUnsafe(LENGTHS_BYTES + Buffer.byteLength(text));
-    first.writeUInt32BE(first.length - LENGTHS_BYTES, 0);
-    first.writeUInt32BE(body.length, 4);
-    first.write(text, LENGTHS_BYTES);
-    socket.write(first);
-    if (body.length > 0) socket.write(body);
+    const bodyAt = LENGTHS_BYTES + Buffer.byteLength(text);
+    const isCopied = body.length <= COPIED_BYTES_MAX;
+    const frame = Buffer.allocUnsafe(isCopied ? bodyAt + body.length : bodyAt);
+    frame.writeUInt32BE(bodyAt - LENGTHS_BYTES, 0);
+    frame.writeUInt32BE(body.length, 4);
+    frame.write(text, LENGTHS_BYTES);
+    if (isCopied) frame.set(body, bodyAt);
+    socket.write(frame);
+    if (!isCopied) socket.write(body);
   }
 
   close(): void {

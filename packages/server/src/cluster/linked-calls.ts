@@ -20,7 +20,7 @@ export type LinkedRequest = {
 export type LinkedAnswer = {
   readonly status: number;
   /** Alternating names and values. */
-  readonly headers: readonly string[];
+  readonly headers: string[];
   /** The error code, if the server rejected the request. */
   readonly refusal?: string | undefined;
 };
@@ -51,9 +51,10 @@ export function receiveCalls(
         link.send({ number, answer }, bytes);
       });
       open.set(number, res);
-      const headerCount = Object.keys(request.headers).length;
+      const { method, url, headers, forwarded } = request;
+      const headerCount = Object.keys(headers).length;
       try {
-        handler({ ...request, httpVersion: "1.1", headerCount, socket, body }, res);
+        handler({ method, url, httpVersion: "1.1", headers, headerCount, socket, body, forwarded }, res);
       } catch (error) {
         sendError(res, error, "ingress", onDefect);
       }

@@ -51,11 +51,11 @@ export function forwardCall(
   const queueing = typeof read === "string" ? undefined : read;
   const place = placeOfCall(tables, { service, handler: handler.name, key, scope, idempotencyKey, queueing });
   const isSpread = place === undefined && mode === "send";
-  const requestId = req.forwarded?.requestId ?? (isSpread ? availableRequestId(context) : newRequestId());
-  const owner = tables.partitions.remoteOwnerAt(isSpread ? requestId : place);
   const { forwarded } = req;
+  const requestId = forwarded?.requestId ?? (isSpread ? availableRequestId(context) : undefined);
+  const owner = tables.partitions.remoteOwnerAt(isSpread ? requestId : place);
+  if (owner === undefined) return false;
   if (
-    owner === undefined ||
     forwarded === undefined ||
     !mayHaveMoved(context.engine, forwarded, { service, key, scope, idempotencyKey })
   )
@@ -82,7 +82,7 @@ function availableRequestId({ engine, settings }: Exchange["context"]): string {
 export function forwardTo(
   { context, req, res, body }: Exchange,
   partition: number | undefined,
-  known?: Pick<Forwarded, "requestId" | "delivery">,
+  known?: Pick<Forwarded, "delivery"> & { readonly requestId: string | undefined },
 ): boolean {
   const forward = partition === undefined ? undefined : context.settings.partitions?.[partition];
   if (forward === undefined) return false;
