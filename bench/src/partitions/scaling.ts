@@ -1,6 +1,6 @@
 // Measures how a server scales with its number of partitions. docs/internals/benchmarks.md describes the method.
 //
-//   node bench/src/partitions/scaling.ts [--only capped|cpu|calls] [--rounds 3] [--seconds 10]
+//   node bench/src/partitions/scaling.ts [--only throughput|cpu|calls] [--rounds 7] [--seconds 5]
 
 import { execFileSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
@@ -11,21 +11,24 @@ import { Child, EngineProcess, TemporaryDirectory } from "@holdfast/testkit";
 
 import { LoadGenerator } from "../load/load-generator.ts";
 import { usageOf } from "../machine/usage.ts";
+import { median } from "../report/ratio.ts";
 import { capCpu } from "./cpu-cap.ts";
 
 const BUILD = fileURLToPath(new URL("../../../tools/package/library.mjs", import.meta.url));
 const HANDLERS = fileURLToPath(new URL("handlers.ts", import.meta.url));
 const CONNECTIONS_PER_PARTITION = 50;
-/** The compiler has optimized the hot paths after about this many workflows. */
-const WARM_UP_PER_PARTITION = 12_000;
-const CAP_CORES = 0.25;
+/** Every process compiles its own code. The compiler threads are nearly idle after about this many workflows. */
+const WARM_UP_PER_PARTITION = 24_000;
+/** The caps of a server's partitions add up to this many cores, which leaves one core to the handlers and the load generator. */
+const CAPPED_CORES = 1;
+const CALLS_WARM_UP_ROUNDS = 3;
 const CALLS = 20;
 
 const { values } = parseArgs({
   options: {
     only: { type: "string" },
-    rounds: { type: "string", default: "3" },
-    seconds: { type: "string", default: "10" },
+    rounds: { type: "string", default: "7" },
+    seconds: { type: "string", default: "5" },
   },
 });
 const [rounds, durationMs] = [Number(values.rounds), Number(values.seconds) * 1_000];
@@ -41,8 +44,8 @@ let names = 0;
 type Sample = { readonly perSecond: number; readonly cpuMicros: number };
 
 const MEASUREMENTS: Readonly<Record<string, () => Promise<void>>> = {
-  capped: () => compareWorkflows(4, true),
-  cpu: () => compareWorkflows(8, false),
+  throughput: () => compareWorkflows(4),
+  cpu: () => compareWorkflows(8),
   calls: compareCalls,
 };
 for (const [name, measure] of Object.entries(MEASUREMENTS))
@@ -82,22 +85,24 @@ async function runWorkflows(server: EngineProcess, operationsExactly?: number): 
   return { perSecond: (1_000 * operations) / elapsedMs, cpuMicros: cpuMicros / operations };
 }
 
-async function compareWorkflows(count: number, isCapped: boolean): Promise<void> {
+async function compareWorkflows(count: number): Promise<void> {
   await using one = await start(1);
   await using several = await start(count);
   await runWorkflows(one, WARM_UP_PER_PARTITION);
   await runWorkflows(several, count * WARM_UP_PER_PARTITION);
+  const compareAs = (condition: string): Promise<void> =>
+    compare(
+      `Ten-step workflows on 1 and ${count} partitions, ${condition}`,
+      () => runWorkflows(one),
+      () => runWorkflows(several),
+    );
+  await compareAs("without caps");
   using caps = new DisposableStack();
-  if (isCapped) {
-    const [first = 0, ...others] = several.partitionPids;
-    // The supervisor shares the cap of partition 0.
-    for (const pids of [[one.pid], [first, several.pid], ...others.map((pid) => [pid])])
-      caps.use(capCpu(pids, CAP_CORES));
-  }
-  console.log(
-    `Ten-step workflows on 1 and ${count} partitions${isCapped ? `, each capped at ${CAP_CORES} cores` : ""}`,
-  );
-  for (let round = 0; round < rounds; round++) report(await runWorkflows(one), await runWorkflows(several));
+  const [first = 0, ...others] = several.partitionPids;
+  // The supervisor shares the cap of partition 0.
+  for (const pids of [[one.pid], [first, several.pid], ...others.map((pid) => [pid])])
+    caps.use(capCpu(pids, CAPPED_CORES / count));
+  await compareAs(`each capped at ${CAPPED_CORES / count} cores`);
 }
 
 /** Compares calls within a partition with calls between two partitions, on the same server. */
@@ -127,15 +132,31 @@ async function compareCalls(): Promise<void> {
     const cpuMicros = (usageOf([server.pid]).cpuMicros - cpuBefore) / calls;
     return { perSecond: (1_000 * calls) / (performance.now() - begun), cpuMicros };
   };
-  for (const isRemote of [false, true]) await run(100, isRemote);
-  for (const callers of [1, 100]) {
-    console.log(`Calls within a partition and between partitions, from ${callers} concurrent callers`);
-    for (let round = 0; round < rounds; round++) report(await run(callers, false), await run(callers, true));
-  }
+  for (let round = 0; round < CALLS_WARM_UP_ROUNDS; round++)
+    for (const isRemote of [false, true]) await run(100, isRemote);
+  for (const callers of [1, 100])
+    await compare(
+      `Calls within a partition and between partitions, from ${callers} concurrent callers`,
+      () => run(callers, false),
+      () => run(callers, true),
+    );
 }
 
-function report(base: Sample, other: Sample): void {
-  const pair = (field: keyof Sample): string =>
-    `${Math.round(base[field])} and ${Math.round(other[field])} (ratio ${(other[field] / base[field]).toFixed(2)})`;
-  console.log(`  per second: ${pair("perSecond")}; server CPU µs each: ${pair("cpuMicros")}`);
+/** Alternates two measurements. Ratios are taken within each round, because the speed of a shared machine drifts. */
+async function compare(
+  title: string,
+  base: () => Promise<Sample>,
+  other: () => Promise<Sample>,
+): Promise<void> {
+  const pairs: Array<readonly [Sample, Sample]> = [];
+  for (let round = 0; round < rounds; round++) pairs.push([await base(), await other()]);
+  const describe = (field: keyof Sample): string => {
+    const [first, second] = [median(pairs.map(([a]) => a[field])), median(pairs.map(([, b]) => b[field]))];
+    const ratios = pairs.map(([a, b]) => b[field] / a[field]);
+    const all = ratios.map((ratio) => ratio.toFixed(2)).join(" ");
+    return `${Math.round(first)} and ${Math.round(second)}, ratio ${median(ratios).toFixed(2)} (rounds: ${all})`;
+  };
+  console.log(
+    `${title}\n  per second: ${describe("perSecond")}\n  server CPU µs each: ${describe("cpuMicros")}`,
+  );
 }
