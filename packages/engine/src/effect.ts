@@ -74,6 +74,8 @@ export type SendMessagesEffect = {
   readonly kind: "send-messages";
   readonly to: number;
   readonly tail: number;
+  /** True if the newest message may wait briefly for the next one, because the receiver rarely needs it sooner. */
+  readonly isDeferrable: boolean;
 };
 
 export type Effect =

@@ -16,7 +16,10 @@ export function sendMessage(fold: Fold, to: number, message: PartitionMessage): 
   partitions.messages.insert(messageKey(to, link.tail), bytes, true);
   link.tail += 1;
   link.bytes += bytes.length;
-  fold.effects.push({ kind: "send-messages", to, tail: link.tail });
+  // A caller usually waits only for the result, which can then share a record with the callee's ID.
+  const isDeferrable =
+    message.kind === "reply" && message.requester.kind === "call" && message.result === undefined;
+  fold.effects.push({ kind: "send-messages", to, tail: link.tail, isDeferrable });
 }
 
 /** Removes the messages up to a number. The proposer bounds how many that are. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { sentAtOf } from "@holdfast/engine";
+import { decodePartitionMessage, sentAtOf } from "@holdfast/engine";
 import { REPLY_BYTES_MAX, sendMessage } from "@holdfast/engine/internals";
 
 import { object, service } from "../../../engine/src/testing/handlers.ts";
@@ -95,3 +95,31 @@ it("spreads large replies over several records, and acknowledges only the reques
   while (clock.step(2_000));
   assert.deepEqual([replies(), reports], [4, [0, 4]]);
 });
+
+for (const completes of [true, false])
+  it(`sends the ID of a callee ${completes ? "together with its result" : "alone if no result follows"}`, () => {
+    const all = new Partitions(2, [service("shop", ["buy"]), object("cart", ["add"])]);
+    const caller = all.attempt(all.invoke("shop/buy"));
+    caller.call(`cart/${all.keyIn(1)}/add`);
+    const [sender, receiver] = all.worlds;
+    const { links, clock } = linksOf(receiver);
+    const batches = [];
+    const channel = {
+      send: ({ messages }) => batches.push(messages.map(decodePartitionMessage)),
+      close() {},
+    };
+    links.openOutgoing(0, channel).receive({ received: 0, sentAt: 0 });
+    const first = sender.tables.partitions.link(1).tail - 1;
+    const messages = [{ bytes: sender.tables.partitions.message(1, first) }];
+    const { effects } = receiver.apply({ kind: "receive", from: 0, first, messages, acknowledged: 0 });
+    links.send(effects.filter(({ kind }) => kind === "send-messages"));
+    assert.deepEqual(batches, []);
+    if (completes) {
+      all.attempt(effects.find(({ kind }) => kind === "start-attempt").id).return("done");
+      links.send([{ to: 0, tail: receiver.tables.partitions.link(0).tail, isDeferrable: false }]);
+      assert.equal(batches.length, 1);
+    }
+    while (clock.step(1_000));
+    const kinds = batches.map((batch) => batch.map(({ kind }) => kind));
+    assert.deepEqual(kinds, [completes ? ["reply", "task"] : ["reply"]]);
+  });

@@ -30,6 +30,8 @@ const WINDOW_MESSAGES = 4_000;
 const WINDOW_BYTES = 8 * 1024 * 1024;
 /** The delay that lets one acknowledgement cover many batches, in ms. */
 const ACKNOWLEDGE_MS = 100;
+/** How long a deferrable message waits for the next message, in ms. */
+const DEFERRABLE_MS = 5;
 /** The delay after which acknowledged messages get their own record for their removal, in ms. */
 const REMOVE_MS = 1_000;
 /** The maximum number of messages that one record removes. */
@@ -81,8 +83,8 @@ export class PartitionLinks {
 
   /** Performs the effects of a durable batch. */
   send(effects: readonly SendMessagesEffect[]): void {
-    for (const { to, tail } of effects) this.#outbox(to).durableTail = tail;
-    for (const outbox of this.#outboxes.values()) outbox.flush();
+    for (const effect of effects) this.#outbox(effect.to).add(effect);
+    if (effects.length > 0) for (const outbox of this.#outboxes.values()) outbox.flushWhenDue();
     this.#counts.check();
   }
 
@@ -183,7 +185,10 @@ export type OutboxState = {
 /** The sending side. */
 class Outbox {
   /** The messages with a lower number are durable. */
-  durableTail: number;
+  #durableTail: number;
+  /** The messages from this number on are deferrable. */
+  #urgentTail = 0;
+  #stopDeferring: (() => void) | undefined;
   readonly #deps: LinkDeps;
   readonly #to: number;
   #acknowledged: number;
@@ -200,7 +205,7 @@ class Outbox {
     this.#deps = deps;
     this.#to = to;
     const { head, tail } = deps.tables.partitions.link(to);
-    this.durableTail = tail;
+    this.#durableTail = tail;
     this.#acknowledged = head - 1;
   }
 
@@ -240,30 +245,44 @@ class Outbox {
     this.#inFlight = this.#inFlight.filter(({ last }) => last > progress.received);
     this.#inFlightBytes = this.#inFlight.reduce((sum, { bytes }) => sum + bytes, 0);
     for (const waiter of this.#waiting) if (waiter.last <= progress.received) waiter.tell();
-    this.flush();
+    this.#flush();
   }
 
   /** Returns false if one of the two partitions was restored without the other. */
   #isConsistentWith({ received, sentAt }: Progress): boolean {
     const { partitions } = this.#deps.tables;
-    if (received < this.#acknowledged || received >= this.durableTail) return false;
+    if (received < this.#acknowledged || received >= this.#durableTail) return false;
     // A restored sender reuses message numbers, but at later times.
     return (
       received < partitions.link(this.#to).head || sentAtOf(partitions.message(this.#to, received)) === sentAt
     );
   }
 
+  add({ tail, isDeferrable }: SendMessagesEffect): void {
+    this.#durableTail = tail;
+    if (!isDeferrable) this.#urgentTail = tail;
+  }
+
+  /** Sends now, unless all unsent messages are deferrable. */
+  flushWhenDue(): void {
+    if (this.#next < this.#urgentTail) this.#flush();
+    else if (this.#next < this.#durableTail)
+      this.#stopDeferring ??= this.#deps.clock.after(DEFERRABLE_MS, () => this.#flush());
+  }
+
   /** Sends one batch. The others follow in later ticks. */
-  flush(): void {
+  #flush(): void {
+    this.#stopDeferring?.();
+    this.#stopDeferring = undefined;
     const channel = this.#channel;
     const first = this.#next;
-    if (channel === undefined || first === 0 || first >= this.durableTail) return;
+    if (channel === undefined || first === 0 || first >= this.#durableTail) return;
     if (first - this.#acknowledged > WINDOW_MESSAGES || this.#inFlightBytes >= WINDOW_BYTES) return;
     const { partitions } = this.#deps.tables;
     const messages: Uint8Array[] = [];
     let bytes = 0;
     for (
-      const end = Math.min(this.durableTail, first + BATCH_MESSAGES_MAX);
+      const end = Math.min(this.#durableTail, first + BATCH_MESSAGES_MAX);
       this.#next < end && bytes < BATCH_BYTES_MAX;
       this.#next++
     ) {
@@ -274,7 +293,7 @@ class Outbox {
     this.#inFlight.push({ last: this.#next - 1, bytes });
     this.#inFlightBytes += bytes;
     channel.send({ first, configVersion: partitions.configVersion, messages });
-    if (this.#next < this.durableTail) this.#deps.clock.soon(() => this.flush());
+    if (this.#next < this.#durableTail) this.#deps.clock.soon(() => this.#flush());
   }
 
   /** The returned function ends the wait. `tell` can be called several times until then. */
@@ -288,7 +307,7 @@ class Outbox {
   state(): OutboxState {
     const { partitions } = this.#deps.tables;
     const oldest = this.#acknowledged + 1;
-    const messages = this.durableTail - oldest;
+    const messages = this.#durableTail - oldest;
     const oldestSentAt = messages === 0 ? 0 : sentAtOf(partitions.message(this.#to, oldest));
     return { to: this.#to, messages, oldestSentAt, hasDiverged: this.#hasDiverged };
   }

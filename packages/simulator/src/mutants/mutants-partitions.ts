@@ -10,8 +10,9 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     theme: "partitions",
     breaks: "A partition sends messages whose record a crash can still undo.",
     file: LINKS,
-    find: "this.#outbox(to).durableTail = tail;",
-    replace: "this.#outbox(to).durableTail = Math.max(tail, this.#deps.tables.partitions.link(to).tail);",
+    find: "this.#durableTail = tail;\n    if (!isDeferrable)",
+    replace:
+      "this.#durableTail = Math.max(tail, this.#deps.tables.partitions.link(this.#to).tail);\n    if (!isDeferrable)",
   },
   {
     name: "messages-acknowledged-before-durable",
