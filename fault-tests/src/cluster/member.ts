@@ -100,7 +100,7 @@ export class ClusterMember {
   }
 
   /** Resolves when the next request to this server succeeds. */
-  async answers(): Promise<void> {
+  async responds(): Promise<void> {
     const load = this.#load;
     const before = load?.succeeded ?? 0;
     await until(() => (load?.succeeded ?? 0) > before, `${this.name} to respond to its callers`, {

@@ -115,7 +115,7 @@ class Cluster {
 
   /** Injects one fault, or two concurrently, then waits until all servers respond again. */
   async round(): Promise<void> {
-    await this.#everybodyAnswers();
+    await this.#allRespond();
     const faults = [await this.#chooseFault()];
     if (this.#random() < 0.25) {
       const second = await this.#chooseFault();
@@ -132,7 +132,7 @@ class Cluster {
         this.#count(fault.name);
       }
     const healedAt = performance.now();
-    await this.#everybodyAnswers();
+    await this.#allRespond();
     this.#longestMs = Math.max(this.#longestMs, performance.now() - healedAt);
     await this.#trial.verifier.look(this.#anyMember().engine.ingressUrl);
   }
@@ -172,8 +172,8 @@ class Cluster {
     };
   }
 
-  async #everybodyAnswers(): Promise<void> {
-    await Promise.all(this.#members.map((member) => member.answers()));
+  async #allRespond(): Promise<void> {
+    await Promise.all(this.#members.map((member) => member.responds()));
   }
 
   async #chooseFault(): Promise<{ readonly subject: object; readonly fault: Fault }> {

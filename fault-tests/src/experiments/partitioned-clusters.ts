@@ -49,7 +49,7 @@ function experiment(
   return {
     name,
     tries,
-    minutes: 5,
+    minutes: 9,
     needs: ["linux", need],
     run: async (scope) => {
       await using stack = new AsyncDisposableStack();

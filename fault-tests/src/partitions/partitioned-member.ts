@@ -79,7 +79,7 @@ export class PartitionedMember implements AsyncDisposable {
   }
 
   /** Resolves when the next request to this server succeeds. */
-  async answers(): Promise<void> {
+  async responds(): Promise<void> {
     const before = this.#load?.succeeded ?? 0;
     await until(() => (this.#load?.succeeded ?? 0) > before, `${this.name} to respond`, PATIENCE);
   }

@@ -110,7 +110,7 @@ class Cluster {
       );
     await until(register, "a server to register the handlers", POLL);
     for (const member of this.#members) member.beginLoad();
-    await this.#everybodyAnswers();
+    await this.#allRespond();
   }
 
   /** The next round does not wait for the leaders to be rebalanced, so faults also hit handovers. */
@@ -135,12 +135,12 @@ class Cluster {
       leader.signal("SIGSTOP", frozen);
       // The old leader resumes only when another server has replaced it and is serving callers.
       await this.#leaderOf(partition, others);
-      await Promise.any(others.map((member) => member.answers()));
+      await Promise.any(others.map((member) => member.responds()));
       await leader.resume(frozen);
     }
     this.faults += 1;
     this.counts[fault] = (this.counts[fault] ?? 0) + 1;
-    await this.#everybodyAnswers();
+    await this.#allRespond();
     await this.#trial.verifier.look(this.#any().engine.ingressUrl);
   }
 
@@ -185,8 +185,8 @@ class Cluster {
     }
   }
 
-  async #everybodyAnswers(): Promise<void> {
-    await Promise.all(this.#members.map((member) => member.answers()));
+  async #allRespond(): Promise<void> {
+    await Promise.all(this.#members.map((member) => member.responds()));
   }
 
   #any(): PartitionedMember {
