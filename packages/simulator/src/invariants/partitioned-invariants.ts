@@ -1,6 +1,6 @@
 /**
- * Checks a world with several partitions. Each partition has all the monitors of a single engine, except the reference model,
- * which has no messages. `Exchange` checks what happens between the partitions.
+ * Checks a world with several partitions. Each partition has all the monitors of a single engine, including its own reference
+ * model. `Exchange` checks what happens between the partitions.
  */
 
 import { partitionOfId, type Layout } from "@holdfast/engine";
@@ -30,7 +30,7 @@ export class PartitionedInvariants {
       (_, partition) =>
         new Invariants({
           ...options,
-          usesModel: false,
+          usesModel: options.usesModel && tuning.initial === undefined,
           further: (fold, judge) => {
             this.#sides.push({ partition, fold, judge });
             const exchange: Monitor = {

@@ -28,6 +28,7 @@ import {
 } from "@holdfast/protocol";
 
 import { applyCommand, type RecordFacts } from "./commands.ts";
+import { killEarly } from "./deferred-stops.ts";
 import { hasOpenStep, isOverfull } from "./journal-limits.ts";
 import { entryOf, hasSignal, isCompleted, openOf, signalsNamed } from "./journal.ts";
 import { abort, complete, startAttempt, stopRunning, tellHeldCancel } from "./lifecycle.ts";
@@ -35,6 +36,7 @@ import { Refused, Unacceptable, violation, type ModelInvocation, type ModelState
 import { failAttempt, madeProgress } from "./retry.ts";
 import { noteSchema } from "./schemas.ts";
 import { closeExecutions, write } from "./streams.ts";
+import { pendingStop } from "./tasks.ts";
 import { ANY_WORDS } from "./texts.ts";
 
 type AttemptMessages = Extract<RecordBody, { readonly kind: "attempt-messages" }>;
@@ -48,6 +50,7 @@ function runningAttempt(state: ModelState, id: string, attempt: number): ModelIn
 
 export function attemptMessages(state: ModelState, record: AttemptMessages): void {
   const invocation = runningAttempt(state, record.id, record.attempt);
+  if (pendingStop(state, invocation) === "kill") return killEarly(state, invocation);
   const ids = [...record.childIds];
   const takeId = (): string => ids.shift() ?? "";
   const hasStep = record.messages.some(({ type }) => type === MessageType.Run);

@@ -7,26 +7,33 @@
  *   earlier run made.
  * - A call or attach fails immediately if it would make an invocation wait for itself through calls, attaches and locks.
  *   If the call created the callee, the callee completes with that failure. A callee that already existed continues.
+ * - A command whose target is in another partition becomes a request (`requests.ts`).
  */
 
 import { hashBytes, hashJson, isHashOf } from "@holdfast/engine";
 import {
   CANCEL_SIGNAL,
+  encodeMessage,
   MessageType,
   type AttachInvocationCommand,
   type CallCommand,
   type GetInvocationOutputCommand,
   type OneWayCallCommand,
   type RescheduleCommand,
+  type Result,
 } from "@holdfast/protocol";
 
 import { becomeDue } from "./admission.ts";
+import { stopUnstarted } from "./deferred-stops.ts";
 import { inheritedCall, useUp } from "./inheritance.ts";
 import { entryOf, openOf } from "./journal.ts";
 import { answer, cancel, complete } from "./lifecycle.ts";
+import { remoteOwnerOf, remoteOwnerOfKey } from "./links.ts";
 import { Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
+import { sendRequest } from "./requests.ts";
 import { isStrict, schemaStamp, usesRestateSdk } from "./services.ts";
 import { existing, requirePlace, resolve, schedule, submit } from "./submit.ts";
+import { pendingStop } from "./tasks.ts";
 import { engineFailure, failure } from "./texts.ts";
 
 type Calling = CallCommand | OneWayCallCommand;
@@ -77,34 +84,34 @@ function submitCall(
   const isCancelled = precedesCancel(caller, command);
   const startAt =
     command.type === MessageType.OneWayCall ? command.invokeAt : isCancelled ? state.now + 1 : 0;
+  const inputHash = idempotencyKey === undefined ? hashBytes(parameter) : hashJson(parameter);
+  const source = { kind: "invocation", id: caller.id } as const;
+  const input = { type: MessageType.Input, headers, value: parameter } as const;
+  const isNamedSend = command.type === MessageType.OneWayCall && idempotencyKey !== undefined;
+  const sentBy = isNamedSend ? `${caller.seedId}:${command.invocationIdCompletionId}` : undefined;
+  const queueing = isCancelled ? undefined : command.queueing;
+  const submission = { id, target, idempotencyKey, inputHash, startAt, source, sentBy };
+  const to = remoteOwnerOf(state, id);
+  if (to !== undefined) {
+    record();
+    const extras = { ...(queueing && { queueing }), ...originOf(state, caller) };
+    const details = { bytes: encodeMessage(input), isCancelled: isCancelled || undefined, extras };
+    const message = { kind: "invoke", ...submission, ...details } as const;
+    return sendRequest(state, caller, { to, ...operationsOf(command) }, message);
+  }
   const earlier = inheritedCall(caller, command);
   const joined =
     earlier?.input === hashBytes(parameter) ? state.invocations.get(earlier.callee ?? "") : undefined;
+  if (pendingStop(state, caller) !== "kill") stopUnstarted(state, existing(state, id, target));
   const known = joined ?? existing(state, id, target);
-  if (known === undefined) requirePlace(state, target, (holder) => closesCircle(state, caller, holder));
-  const inputHash = idempotencyKey === undefined ? hashBytes(parameter) : hashJson(parameter);
-  const source = { kind: "invocation", id: caller.id } as const;
-  const journal = [
-    entryOf({ type: MessageType.Input, headers, value: parameter }, 0, { cause: schemaStamp(state, target) }),
-  ];
+  // With several partitions, the inbox limit does not apply to calls from handlers.
+  if (known === undefined && state.placement === undefined)
+    requirePlace(state, target, (holder) => closesCircle(state, caller, holder));
+  const journal = [entryOf(input, 0, { cause: schemaStamp(state, target) })];
   useUp(caller, earlier);
-  const isNamedSend = command.type === MessageType.OneWayCall && idempotencyKey !== undefined;
-  const sentBy = isNamedSend ? `${caller.seedId}:${command.invocationIdCompletionId}` : undefined;
-  const inherited = earlier?.inherited;
-  const callee =
-    known ??
-    submit(state, {
-      id,
-      target,
-      idempotencyKey,
-      inputHash,
-      startAt,
-      source,
-      journal,
-      sentBy,
-      inherited,
-      queueing: isCancelled ? undefined : command.queueing,
-    });
+  if (command.type === MessageType.Call) state.newCall = { caller: caller.id, callee: id };
+  const callee = known ?? submit(state, { ...submission, journal, inherited: earlier?.inherited, queueing });
+  state.newCall = undefined;
   // Record the command after submitting the call. If the new call superseded or cancelled other calls, their notifications
   // precede the command in the journal, like any notification that arrives while a command is in transit.
   record();
@@ -117,16 +124,37 @@ function submitCall(
       complete(state, callee, engineFailure(409, "deadlock"));
   } else if (joined !== undefined) {
     waitFor(state, caller, completionId, joined);
-  } else if (target.kind === "run" && !repeats(state, caller, known)) {
-    const text = `The workflow ${service}/${key} was already started`;
-    answer(state, caller, completionId, failure(409, text));
-  } else if (target.kind !== "run" && !isHashOf(known.inputHash, parameter) && isStrict(state, target)) {
-    const text = `The idempotency key was used for ${known.id} with a different input`;
-    answer(state, caller, completionId, failure(409, text));
   } else {
-    waitForKnown(state, caller, completionId, known);
+    const isRepeat = target.kind === "run" && repeats(state, caller, known);
+    const conflict = isRepeat ? undefined : conflictOf(state, { ...known, target }, parameter);
+    if (conflict === undefined) waitForKnown(state, caller, completionId, known);
+    else answer(state, caller, completionId, conflict);
   }
   if (isCancelled && openOf(caller).has(completionId)) cancel(state, callee);
+}
+
+function operationsOf(command: Calling) {
+  const completionId = command.invocationIdCompletionId;
+  return command.type === MessageType.Call
+    ? ({ kind: "call", completionId, resultId: command.completionId } as const)
+    : ({ kind: "send", completionId } as const);
+}
+
+/** Returns the facts about a caller that the partition of a remote callee cannot look up. */
+function originOf(state: ModelState, { target: { service, key, handler } }: ModelInvocation) {
+  return { caller: { service, key, handler }, eventsSeen: state.eventPosition };
+}
+
+/** Returns the failure of a call that must not join an existing invocation. */
+export function conflictOf(
+  state: ModelState,
+  { id, target, inputHash }: ModelInvocation,
+  parameter: Uint8Array,
+): Result | undefined {
+  if (target.kind === "run")
+    return failure(409, `The workflow ${target.service}/${target.key} was already started`);
+  if (isHashOf(inputHash, parameter) || !isStrict(state, target)) return undefined;
+  return failure(409, `The idempotency key was used for ${id} with a different input`);
 }
 
 /** Returns the ids of an invocation and of all invocations that it was restarted from. */
@@ -149,11 +177,20 @@ export function attach(
   { type, completionId, target: wanted }: AttachInvocationCommand | GetInvocationOutputCommand,
   id: string,
 ): void {
-  const run = wanted.kind === "workflow" ? state.object(wanted).runId : undefined;
-  const target = state.invocations.get(run ?? id);
-  if (target === undefined) answer(state, caller, completionId, engineFailure(404, "invocation-not-found"));
-  else if (type === MessageType.AttachInvocation) waitForKnown(state, caller, completionId, target);
-  else answer(state, caller, completionId, target.result ?? { kind: "void" });
+  const workflow = wanted.kind === "workflow" ? wanted : undefined;
+  const kind = type === MessageType.AttachInvocation ? "attach" : "output";
+  const to = workflow === undefined ? remoteOwnerOf(state, id) : remoteOwnerOfKey(state, workflow);
+  if (to !== undefined)
+    return sendRequest(state, caller, { to, kind, completionId }, { kind: "lookup", id, workflow });
+  const target = state.invocations.get((workflow && state.object(workflow).runId) ?? id);
+  if (target !== undefined && kind === "attach") waitForKnown(state, caller, completionId, target);
+  else answer(state, caller, completionId, outputOf(target));
+}
+
+/** Returns the outcome of an invocation, a void result if it is in flight, or a failure if it does not exist. */
+export function outputOf(target: ModelInvocation | undefined): Result {
+  if (target === undefined) return engineFailure(404, "invocation-not-found");
+  return target.result ?? { kind: "void" };
 }
 
 function waitForKnown(
@@ -175,7 +212,8 @@ export function waitFor(
   target: ModelInvocation,
 ): void {
   caller.targets.set(completionId, target.id);
-  if (target.result === undefined) target.waiters.push({ id: caller.id, completionId });
+  const kind = openOf(caller).get(completionId)?.type === MessageType.Call ? "call" : "attach";
+  if (target.result === undefined) target.waiters.push({ kind, id: caller.id, completionId });
   else answer(state, caller, completionId, target.result);
 }
 
@@ -221,18 +259,21 @@ export function reschedule(state: ModelState, invocation: ModelInvocation, start
   else schedule(state, invocation, startAt);
 }
 
-/**
- * Applies the reschedule command. The command completes with a void result, or with a failure if the target does not exist
- * or is no longer scheduled.
- */
+/** Applies the reschedule command. */
 export function moveStart(state: ModelState, caller: ModelInvocation, command: RescheduleCommand): void {
-  const { target, invokeAt, completionId } = command;
+  const { target: id, invokeAt: startAt, completionId } = command;
+  const to = remoteOwnerOf(state, id);
+  if (to === undefined) answer(state, caller, completionId, rescheduleResult(state, id, startAt));
+  else sendRequest(state, caller, { to, kind: "reschedule", completionId }, { kind: "lookup", id, startAt });
+}
+
+/** Reschedules an invocation. Returns a void result, or a failure if the invocation does not exist or is no longer scheduled. */
+export function rescheduleResult(state: ModelState, id: string, startAt: number): Result {
   try {
-    reschedule(state, state.live(target), invokeAt);
-    answer(state, caller, completionId, { kind: "void" });
+    reschedule(state, state.live(id), startAt);
+    return { kind: "void" };
   } catch (error) {
     if (!(error instanceof Refused)) throw error;
-    const status = error.code === "invocation-not-found" ? 404 : 409;
-    answer(state, caller, completionId, engineFailure(status, error.code));
+    return engineFailure(error.code === "invocation-not-found" ? 404 : 409, error.code);
   }
 }

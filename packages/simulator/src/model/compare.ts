@@ -6,6 +6,7 @@ import { objectName } from "../object-name.ts";
 import { startedText } from "./lifecycle.ts";
 import type { ModelEffect } from "./model-state.ts";
 import type { Model, ModelOutcome } from "./model.ts";
+import { readMessage } from "./receive.ts";
 import { ANY_WORDS, resultText, textOf } from "./texts.ts";
 import {
   entryText,
@@ -13,6 +14,8 @@ import {
   viewModel,
   viewObject,
   viewObjectRow,
+  viewPartition,
+  viewPartitionRows,
   viewRow,
   viewTables,
   type Fields,
@@ -61,6 +64,25 @@ export function compareObject(model: Model, tables: Tables, address: ObjectName)
     expected === undefined ? undefined : viewObject(expected),
     row === undefined ? undefined : viewObjectRow(tables, key, row),
   );
+}
+
+/** Compares the placement, the links and the deferred tasks. */
+export function comparePartition(model: Model, tables: Tables): Difference[] {
+  return compareFields("partition", viewPartition(model.state), viewPartitionRows(tables));
+}
+
+/** Compares the messages that the last record appended to the outboxes, including their numbers. */
+export function compareMessages(model: Model, effects: readonly Effect[], tables: Tables): Difference[] {
+  const expected = model.state.sent.map(
+    ({ to, number, message }) => [`message ${number} to partition ${to}`, textOf(message)] as const,
+  );
+  const found = effects.flatMap((effect) => {
+    if (effect.kind !== "send-messages") return [];
+    const [to, number] = [effect.to, effect.tail - 1];
+    const message = readMessage(tables.partitions.message(to, number));
+    return [[`message ${number} to partition ${to}`, textOf(message)] as const];
+  });
+  return compareFields("outbox", new Map(expected), new Map(found));
 }
 
 function compareFields(of: string, model: Fields = NOTHING, product: Fields = NOTHING): Difference[] {
@@ -114,7 +136,7 @@ function outcomeText(outcome: ModelOutcome | Outcome): string {
 
 /**
  * Compares, in order, the messages that are sent to each invocation's callers and handler. Timer effects are skipped,
- * because timers are compared as table rows.
+ * because timers are compared as table rows. `compareMessages` compares the messages to other partitions.
  */
 export function compareEffects(expected: readonly ModelEffect[], found: readonly Effect[]): Difference[] {
   const model = byInvocation(expected);

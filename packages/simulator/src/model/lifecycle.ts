@@ -7,6 +7,7 @@
  * - A notification wakes a suspended invocation that is waiting for it, and is delivered to a running one.
  * - Every waiter receives the recorded outcome.
  * - Cancel and kill propagate to awaited callees, but not to sends. Killing a Restate SDK handler propagates to both.
+ * - If a cancel or kill reaches another partition, it stops only its root, and defers the callees as tasks (`tasks.ts`).
  */
 
 import { isInputRefusal, type InvocationStatus } from "@holdfast/engine";
@@ -25,12 +26,16 @@ import { answerType, entryOf, openOf, recordedOn, signalsNamed } from "./journal
 import { allowsStart, areOpen, bucketsOf, countStart, setTimers, takesSlot } from "./limit-buckets.ts";
 import { handlerBucketFor } from "./limit-rules.ts";
 import { isOverdue, joinQueue, leaveQueue, nextToStart } from "./limit-turns.ts";
+import { remoteOwnerOf, send } from "./links.ts";
 import { latest, memberOf, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { endRun } from "./schedule-state.ts";
 import { durationFor, hasLazyState, usesRestateSdk, restateVersionFor, serviceOf } from "./services.ts";
 import { closeExecutions, endStreams } from "./streams.ts";
+import { defer, leavesOf, pendingStop, push, runLater, stopsOf, withdraw, type Stack } from "./tasks.ts";
 import { failure, messageText, resultText, textOf } from "./texts.ts";
 import { limitUnclaimed } from "./unclaimed.ts";
+
+const POSTPONED_MS = 1_000;
 
 // -- Starting --
 
@@ -71,6 +76,7 @@ function run(state: ModelState, invocation: ModelInvocation): void {
   countStart(state, invocation);
   invocation.expiresAt = undefined;
   state.clearTimers(({ id, kind }) => id === invocation.id && kind === "expiry");
+  if (pendingStop(state, invocation) !== undefined) return postpone(state, invocation);
   // Assign a deployment even if the handler was removed after the call was accepted. The attempt then reports the error.
   invocation.deployment ??= serviceOf(state, invocation.target.service)?.deployment;
   invocation.restateVersion = restateVersionFor(state, invocation);
@@ -78,6 +84,14 @@ function run(state: ModelState, invocation: ModelInvocation): void {
   invocation.status = "running";
   invocation.knownEntries = invocation.journal.length;
   state.tell(invocation.id, `start ${startText(state, invocation)}`);
+}
+
+/** Postpones the attempt of an invocation that is about to be stopped. The invocation keeps its lock and its slots. */
+function postpone(state: ModelState, invocation: ModelInvocation): void {
+  const due = state.now + POSTPONED_MS;
+  invocation.status = "backing-off";
+  invocation.isRetriedSoon = true;
+  state.setTimer({ kind: "retry", id: invocation.id, completionId: 0, due: [due, due] });
 }
 
 /**
@@ -183,8 +197,16 @@ export function answer(
 
 // -- Completion --
 
+/** Completes an invocation. A deferred cancellation or kill that has not reached it yet still reaches its callees. */
 export function complete(state: ModelState, invocation: ModelInvocation, result: Result): void {
+  const stop = pendingStop(state, invocation);
+  if (stop !== undefined) defer(state, stopsOf(stop, invocation, callees(invocation)));
+  recordOutcome(state, invocation, result);
+}
+
+function recordOutcome(state: ModelState, invocation: ModelInvocation, result: Result): void {
   const { id, target } = invocation;
+  const leaves = leavesOf(state, invocation);
   endStreams(state, invocation, result);
   state.clearTimers((timer) => timer.id === id);
   state.eventWaits = state.eventWaits.filter((wait) => wait.id !== id);
@@ -194,16 +216,20 @@ export function complete(state: ModelState, invocation: ModelInvocation, result:
     forget(state.invocations.get(waitedFor)?.waiters ?? [], id);
   for (const promise of state.object(target).promises.values()) forget(promise.waiters, id);
   stopRunning(state, invocation, "completed");
+  withdraw(state, ({ task }) => task.subject === id);
+  defer(state, leaves);
   invocation.awaiting = undefined;
   invocation.result = result;
   if (target.kind === "exclusive") releaseLock(state, invocation);
   leaveGroup(state, invocation);
   if (target.kind === "run") closePromises(state, invocation);
   state.tell(id, `completed ${resultText(result)}`);
-  for (const waiter of invocation.waiters.splice(0)) {
-    const waiting = state.invocations.get(waiter.id);
-    if (waiting?.targets.get(waiter.completionId) === id)
-      answer(state, waiting, waiter.completionId, result, id);
+  for (const { kind, id: subject, completionId: number } of invocation.waiters.splice(0)) {
+    const to = remoteOwnerOf(state, subject);
+    const waiting = state.invocations.get(subject);
+    if (to !== undefined)
+      send(state, to, { kind: "task", task: { kind, subject, source: id, number }, result });
+    else if (waiting?.targets.get(number) === id) answer(state, waiting, number, result, id);
   }
   endRun(state, invocation);
   retain(state, invocation);
@@ -319,36 +345,58 @@ function callees(invocation: ModelInvocation): string[] {
   return open.flatMap(([completionId]) => invocation.targets.get(completionId) ?? []);
 }
 
-/**
- * Cancels an invocation and its awaited callees. Invocations that have not started complete immediately, and all others
- * receive the cancel signal. Invocations that are backing off or paused also start an attempt immediately.
- */
-export function cancel(state: ModelState, root: ModelInvocation, by?: ModelInvocation): void {
+/** Returns true if an invocation is waiting for a callee in another partition, directly or through its local callees. */
+function hasRemoteCallee(state: ModelState, root: ModelInvocation): boolean {
+  if (state.placement === undefined) return false;
+  const tree = new Set([root.id]);
+  for (const id of tree) {
+    const invocation = state.invocations.get(id);
+    if (invocation !== undefined) for (const callee of callees(invocation)) tree.add(callee);
+  }
+  return [...tree].some((id) => remoteOwnerOf(state, id) !== undefined);
+}
+
+/** Cancels an invocation and its awaited callees. `by` identifies the source of the cancellation. */
+export function cancel(state: ModelState, root: ModelInvocation, by = ""): void {
+  if (hasRemoteCallee(state, root))
+    return defer(state, stopsOf("cancel", root, cancelOnly(state, root, by, true)), by);
   const seen = new Set<string>();
   const todo = [root.id];
   for (let id = todo.pop(); id !== undefined; id = todo.pop()) {
     const invocation = state.invocations.get(id);
     if (invocation === undefined || invocation.status === "completed" || seen.has(id)) continue;
     seen.add(id);
-    if (invocation.attempt === 0) {
-      todo.push(...callees(invocation).reverse());
-      complete(state, invocation, failure(409, "cancelled"));
-      continue;
-    }
-    const isRepeated = invocation.cancel !== "none" && (invocation === by || !hasGoneOn(state, invocation));
-    if (!isRepeated) {
-      if (invocation.cancel === "none") invocation.cancel = "told";
-      invocation.cancelledAt = state.now;
-      notify(state, invocation, CANCEL, "cancel");
-    } else if (invocation === root && usesRestateSdk(invocation)) {
-      invocation.cancel = "held";
-      tellHeldCancel(state, invocation);
-    }
-    if (invocation.status === "backing-off" || invocation.status === "paused")
-      startAttempt(state, invocation);
-    // Restate's SDKs cancel their callees themselves.
-    if (!isRepeated && !usesRestateSdk(invocation)) todo.push(...callees(invocation).reverse());
+    todo.push(...cancelOnly(state, invocation, by, invocation === root).reverse());
   }
+}
+
+/**
+ * Cancels one invocation, and returns the callees to cancel. An invocation that has not started completes immediately, and any
+ * other receives the cancel signal. An invocation that is backing off or paused also starts an attempt immediately.
+ */
+export function cancelOnly(
+  state: ModelState,
+  invocation: ModelInvocation,
+  by: string,
+  isRoot: boolean,
+): string[] {
+  if (invocation.attempt === 0) {
+    const awaited = callees(invocation);
+    complete(state, invocation, failure(409, "cancelled"));
+    return awaited;
+  }
+  const isRepeated = invocation.cancel !== "none" && (invocation.id === by || !hasGoneOn(state, invocation));
+  if (!isRepeated) {
+    if (invocation.cancel === "none") invocation.cancel = "told";
+    invocation.cancelledAt = state.now;
+    notify(state, invocation, CANCEL, "cancel");
+  } else if (isRoot && usesRestateSdk(invocation)) {
+    invocation.cancel = "held";
+    tellHeldCancel(state, invocation);
+  }
+  if (invocation.status === "backing-off" || invocation.status === "paused") startAttempt(state, invocation);
+  // Restate's SDKs cancel their callees themselves.
+  return isRepeated || usesRestateSdk(invocation) ? [] : callees(invocation);
 }
 
 /**
@@ -390,14 +438,29 @@ function createdBy(state: ModelState, invocation: ModelInvocation): string[] {
 }
 
 export function kill(state: ModelState, root: ModelInvocation): void {
+  if (hasRemoteCallee(state, root)) {
+    const stack: Stack = {};
+    killAndPush(state, stack, root);
+    return runLater(state, stack);
+  }
   const todo = [root.id];
   for (let id = todo.pop(); id !== undefined; id = todo.pop()) {
     const invocation = state.invocations.get(id);
     if (invocation === undefined || invocation.status === "completed") continue;
     todo.push(...[...callees(invocation), ...createdBy(state, invocation)].reverse());
-    abort(state, invocation);
-    complete(state, invocation, failure(409, "killed"));
+    killOnly(state, invocation);
   }
+}
+
+/** Kills one invocation, and adds its callees to a stack of tasks. */
+export function killAndPush(state: ModelState, stack: Stack, invocation: ModelInvocation): void {
+  push(state, stack, stopsOf("kill", invocation, callees(invocation)));
+  killOnly(state, invocation);
+}
+
+function killOnly(state: ModelState, invocation: ModelInvocation): void {
+  abort(state, invocation);
+  recordOutcome(state, invocation, failure(409, "killed"));
 }
 
 export function abort(state: ModelState, { id, status, attempt }: ModelInvocation): void {

@@ -6,8 +6,10 @@ import {
   compare,
   compareEffects,
   compareInvocation,
+  compareMessages,
   compareObject,
   compareOutcomes,
+  comparePartition,
   type Difference,
 } from "./compare.ts";
 import { Model } from "./model.ts";
@@ -27,11 +29,14 @@ export class ModelDifferential {
       differences.push(...compareOutcomes(record.body.kind, applied.outcome, outcome));
     if (effects !== undefined) differences.push(...compareEffects(applied.effects, effects));
     if (tables === undefined) return differences;
+    const { state } = this.model;
+    if (effects !== undefined) differences.push(...compareMessages(this.model, effects, tables));
+    if (state.placement !== undefined) differences.push(...comparePartition(this.model, tables));
     const { body } = record;
     // These records delete invocations, so the affected objects can no longer be looked up. Compare everything instead.
     if (body.kind === "expire" || body.kind === "purge") return [...differences, ...this.compareAll(tables)];
     if ("key" in body) differences.push(...compareObject(this.model, tables, body));
-    const touched = new Set(applied.effects.map(({ id }) => id));
+    const touched = new Set([...applied.effects.map(({ id }) => id), ...state.affected]);
     // In deployment records, `id` is a deployment id.
     if ("id" in body && !body.kind.endsWith("-deployment")) touched.add(body.id);
     for (const id of touched) {

@@ -12,6 +12,7 @@ import {
   type InvocationStatus,
   type LimitRule,
   type NotRun,
+  type Placement,
   type PlannedTime,
   type Target,
 } from "@holdfast/engine";
@@ -27,6 +28,7 @@ import type {
 } from "@holdfast/protocol";
 
 import { objectName, type ObjectAddress } from "../object-name.ts";
+import type { ModelLink, ModelMessage, ModelRequest, ModelTask } from "./partition-state.ts";
 import type { ModelBatch, ModelEvent, ModelEventWait, ModelList, ModelStream } from "./stream-state.ts";
 
 export type ModelEntry = {
@@ -96,7 +98,13 @@ export type ModelInvocation = {
   readonly targets: Map<number, string>;
   /** The latest failure report of each step. */
   readonly stepFailures: Map<number, RunAttemptFailedMessage>;
-  readonly waiters: Array<{ readonly id: string; readonly completionId: number }>;
+  readonly waiters: Array<{
+    readonly kind: "call" | "attach";
+    readonly id: string;
+    readonly completionId: number;
+  }>;
+  /** The requests to other partitions that have no reply yet. They outlive the completion of the invocation. */
+  readonly requests: ModelRequest[];
   /** The keys of the streams that the invocation has written to, and the lists that its journal has read. */
   readonly streams: string[];
   readonly lists: Set<ModelList>;
@@ -152,8 +160,9 @@ export type ModelTimer = {
     | "schedule"
     | "stream"
     | "event"
-    | "batch";
-  /** An invocation id, or the name of a schedule, workflow, stream, topic or batch. */
+    | "batch"
+    | "tasks";
+  /** An invocation id, or the name of a schedule, workflow, stream, topic, batch or stack of tasks. */
   readonly id: string;
   readonly completionId: number;
   readonly due: Window;
@@ -203,6 +212,9 @@ export type ModelDeployment = {
 
 /** A message to an invocation's callers or to its handler. */
 export type ModelEffect = { readonly id: string; readonly told: string };
+
+/** A message that a record appended to an outbox. */
+export type SentMessage = { readonly to: number; readonly number: number; readonly message: ModelMessage };
 
 /** Rejects a whole record. The state is unchanged. */
 export class Refused extends Error {
@@ -270,6 +282,20 @@ export class ModelState {
   readonly batches = new Map<string, ModelBatch>();
   /** The effects of the current record. */
   effects: ModelEffect[] = [];
+  /** Undefined if the engine is the only partition. */
+  placement: Placement | undefined;
+  /** The number of configuration changes that the partition has applied since it got its placement. */
+  configVersion = 0;
+  /** Keyed by the number of the other partition. */
+  readonly links = new Map<number, ModelLink>();
+  /** The deferred tasks. The last task of a stack runs first. */
+  tasks: ModelTask[] = [];
+  /** Set while a local call creates its callee, which does not have the caller among its waiters yet. */
+  newCall: { readonly caller: string; readonly callee: string } | undefined;
+  /** The messages of the current record. */
+  sent: SentMessage[] = [];
+  /** The invocations that the current record reached through a message or a task, possibly without an effect. */
+  affected = new Set<string>();
 
   invocation(id: string): ModelInvocation {
     const invocation = this.invocations.get(id);

@@ -4,30 +4,29 @@
  * `compare.ts` compares it with the product's tables.
  *
  * Not modeled: informational events and tags, the wording of messages, timestamps that affect no decision (created,
- * modified, started), retry jitter, and the limits on cycle detection and on the number of rules.
+ * modified, started), retry jitter, the budget of a record, and the limits on cycle detection and on the number of rules.
+ * docs/internals/testing.md#simulated-partitions lists what is not modeled with several partitions.
  */
 
-import type { DocumentChange, LogRecord, OutcomeDetail, RecordBody } from "@holdfast/engine";
-import { decodeMessage, MessageType, ProtocolError, type InputCommand } from "@holdfast/protocol";
+import type { DocumentChange, LogRecord, RecordBody } from "@holdfast/engine";
 
 import { becomeDue, expireWaiting } from "./admission.ts";
 import { attemptLost, attemptMessages } from "./attempts.ts";
+import { changeConfiguration, type Detail } from "./configuration.ts";
+import { runStack } from "./deferred-stops.ts";
 import { emit, expireEvent, startBatch } from "./events.ts";
 import { answer, startAttempt, startReady } from "./lifecycle.ts";
 import { payDebt, setTimers } from "./limit-buckets.ts";
-import { changeLimitRules } from "./limit-turns.ts";
 import { ModelState, Refused, type ModelEffect } from "./model-state.ts";
 import { patchState } from "./object-state.ts";
 import { act, expireAll, move } from "./operators.ts";
 import { completePromise } from "./promises.ts";
+import { receive } from "./receive.ts";
 import { changeSchedule, followCode, tick } from "./schedules.ts";
-import { configure, register, remove, update } from "./services.ts";
 import { signal } from "./signals.ts";
 import { trim } from "./streams.ts";
-import { invoke } from "./submit.ts";
+import { inputOf, invoke } from "./submit.ts";
 import { forgetUnclaimed } from "./unclaimed.ts";
-
-type Detail = { [Field in keyof OutcomeDetail]: OutcomeDetail[Field] | undefined };
 
 export type ModelOutcome =
   | { readonly ok: true; readonly detail: Detail | undefined }
@@ -42,6 +41,8 @@ export class Model {
     const { state } = this;
     state.now = Math.max(state.now, at);
     state.effects = [];
+    state.sent = [];
+    state.affected = new Set();
     try {
       const detail = applyBody(state, body) ?? undefined;
       if (body.kind.endsWith("-deployment")) followCode(state);
@@ -76,36 +77,32 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
     case "expire":
       return expireAll(state, body);
     case "register-deployment":
-      return register(state, body);
     case "remove-deployment":
-      return remove(state, body);
+    case "update-deployment":
+    case "configure-service":
+    case "change-limit-rules":
+    case "set-tag-paths":
+      return changeConfiguration(state, body);
     case "patch-state":
       return patchState(state, body);
-    case "configure-service":
-      return configure(state, body);
-    case "update-deployment":
-      return update(state, body);
     case "move":
       return move(state, body);
-    case "change-limit-rules":
-      return startingReady(
-        state,
-        changeLimitRules(state, body, (freed) => startAttempt(state, freed)),
-      );
     case "change-schedule":
       return changeSchedule(state, body);
     case "schedules-due":
       for (const each of body.ticks) tick(state, each);
       return;
-    case "set-tag-paths":
     case "keep-documents":
       return;
     case "emit-event":
       return emit(state, body.event, body.recipients);
     case "receive":
+      return receive(state, body);
     case "set-placement":
+      state.placement = body.placement;
+      return;
     case "count-running":
-      throw new Error("The model covers only one partition");
+      throw new Error("The model does not cover limit rules that span partitions");
     case "restart-slice":
       throw new Error("The model covers only restarts that fit into one slice");
     default:
@@ -118,21 +115,6 @@ function keep({ documents }: ModelState, changes: readonly DocumentChange[]): vo
   for (const { key, text } of changes)
     if (text === undefined) documents.delete(key);
     else documents.set(key, text);
-}
-
-function startingReady(state: ModelState, detail: Detail): Detail {
-  startReady(state);
-  return detail;
-}
-
-function inputOf(body: Uint8Array): InputCommand {
-  try {
-    const message = decodeMessage(MessageType.Input, body);
-    if (message.type === MessageType.Input) return message;
-  } catch (error) {
-    if (!(error instanceof ProtocolError)) throw error;
-  }
-  return { type: MessageType.Input, headers: [], value: body };
 }
 
 /** Fires a timer. Its key contains the due time and the timer's number. A timer fires only once, and never early. */
@@ -150,6 +132,7 @@ function fire(state: ModelState, key: string): void {
   if (timer.kind === "stream") return trim(state, timer.id);
   if (timer.kind === "event") return expireEvent(state, timer.id);
   if (timer.kind === "batch") return startBatch(state, timer.id);
+  if (timer.kind === "tasks") return runStack(state, { name: timer.id });
   const invocation = state.invocations.get(timer.id);
   if (invocation === undefined) return;
   if (timer.kind === "sleep") answer(state, invocation, timer.completionId, { kind: "void" }, "timer");

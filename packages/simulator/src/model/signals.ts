@@ -11,7 +11,9 @@ import { heirOf } from "./inheritance.ts";
 import { roomOf } from "./journal-limits.ts";
 import { hasSignal } from "./journal.ts";
 import { cancel, notify } from "./lifecycle.ts";
+import { remoteOwnerOf, send } from "./links.ts";
 import { Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
+import type { MessageOf } from "./partition-state.ts";
 
 type SignalRecord = Extract<RecordBody, { readonly kind: "signal" }>;
 
@@ -24,16 +26,24 @@ type Sent = {
 
 /** Sends a signal from a handler to another invocation or to itself. */
 export function sendSignal(state: ModelState, sender: ModelInvocation, sent: Sent): void {
-  const target = state.invocations.get(
-    sent.index === CANCEL_SIGNAL ? sent.target : receiverOf(state, sent.target),
-  );
+  const { target: id, index, signalName: name, result } = sent;
+  const mayRepeatCancel = (index === CANCEL_SIGNAL && sender.cancel !== "none") || undefined;
+  const message = { kind: "signal", id, index, name, result, sender: sender.id, mayRepeatCancel } as const;
+  const to = remoteOwnerOf(state, id);
+  if (to === undefined) applySignal(state, message);
+  else send(state, to, message);
+}
+
+/** Applies a signal from a handler in any partition. */
+export function applySignal(state: ModelState, message: MessageOf<"signal">): void {
+  const { id, index, name, result, sender } = message;
+  const target = state.invocations.get(index === CANCEL_SIGNAL ? id : receiverOf(state, id));
   if (target === undefined || target.status === "completed") return;
-  if (sent.index === CANCEL_SIGNAL) {
-    if (!isPassedOn(sender, target)) cancel(state, target, sender);
+  if (index === CANCEL_SIGNAL) {
+    if (!isPassedOn(message, target)) cancel(state, target, sender);
     return;
   }
-  if (!isFull(state, target))
-    deliverSignal(state, target, sent.index, sent.signalName, sent.result, sender.id);
+  if (!isFull(state, target)) deliverSignal(state, target, index, name, result, sender);
 }
 
 function receiverOf(state: ModelState, id: string): string {
@@ -54,8 +64,8 @@ function isFull(state: ModelState, invocation: ModelInvocation): boolean {
  * Returns true if a cancelled caller is forwarding its cancellation to a callee that is already cancelled. Such a duplicate
  * is ignored, because a second cancellation would interrupt the callee's cleanup.
  */
-function isPassedOn(sender: ModelInvocation, target: ModelInvocation): boolean {
-  return target.source.id === sender.id && [sender, target].every((each) => each.cancel !== "none");
+function isPassedOn({ sender, mayRepeatCancel }: MessageOf<"signal">, target: ModelInvocation): boolean {
+  return mayRepeatCancel === true && target.source.id === sender && target.cancel !== "none";
 }
 
 function deliverSignal(
@@ -81,15 +91,15 @@ function toNewest({ deployments }: ModelState, { deployment }: ModelInvocation):
 }
 
 /** Cancels an invocation. The result is `pending` unless the invocation completes immediately. */
-export function cancelOne(state: ModelState, id: string) {
+export function cancelOne(state: ModelState, id: string, by = "") {
   const invocation = state.live(id);
-  cancel(state, invocation);
+  cancel(state, invocation, by);
   return invocation.status === "completed" ? undefined : { pending: true };
 }
 
 export function signal(state: ModelState, record: SignalRecord) {
   const { id, index, name, result, cause } = record;
-  if (index === CANCEL_SIGNAL) return cancelOne(state, id);
+  if (index === CANCEL_SIGNAL) return cancelOne(state, id, cause);
   if (index === 0) throw new Refused("awakeable-id-invalid");
   const target = state.live(receiverOf(state, id));
   if (index !== undefined && hasSignal(target, index)) return { unchanged: true };

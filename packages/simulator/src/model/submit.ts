@@ -5,10 +5,17 @@
  */
 
 import { isHashOf, type Inheritance, type InvocationSource, type RecordBody } from "@holdfast/engine";
-import type { InputCommand, Queueing } from "@holdfast/protocol";
+import {
+  decodeMessage,
+  MessageType,
+  ProtocolError,
+  type InputCommand,
+  type Queueing,
+} from "@holdfast/protocol";
 
 import type { ObjectAddress } from "../object-name.ts";
 import { becomeDue, debounced } from "./admission.ts";
+import { stopUnstarted } from "./deferred-stops.ts";
 import { seedOf } from "./inheritance.ts";
 import { entryOf } from "./journal.ts";
 import { forgetInvocation, hasBegun } from "./lifecycle.ts";
@@ -76,6 +83,16 @@ function withKeyOf(state: ModelState, id: string, target: Invoke["target"]): Mod
   return state.invocations.get(run ?? id);
 }
 
+export function inputOf(body: Uint8Array): InputCommand {
+  try {
+    const message = decodeMessage(MessageType.Input, body);
+    if (message.type === MessageType.Input) return message;
+  } catch (error) {
+    if (!(error instanceof ProtocolError)) throw error;
+  }
+  return { type: MessageType.Input, headers: [], value: body };
+}
+
 export function invoke(state: ModelState, record: Invoke, input: InputCommand) {
   const { id, idempotencyKey, inputHash, startAt, source } = record;
   const kind = resolve(state, record.target);
@@ -83,6 +100,7 @@ export function invoke(state: ModelState, record: Invoke, input: InputCommand) {
   // invocation id is then invalid.
   if ((kind === "run") !== (record.target.kind === "run")) throw new Refused("handler-not-found");
   const target = { ...record.target, kind };
+  stopUnstarted(state, existing(state, id, target));
   const known = existing(state, id, target);
   if (known !== undefined) {
     const isSameInput = known.inputHash === inputHash || isHashOf(known.inputHash, input.value);
@@ -136,6 +154,7 @@ export function submit(state: ModelState, submission: Submission): ModelInvocati
     targets: new Map(),
     stepFailures: new Map(),
     waiters: [],
+    requests: [],
     streams: [],
     lists: new Set(submission.lists),
     eventsAfter: submission.eventsAfter ?? Math.max(state.eventPosition, state.now * POSITIONS_PER_MS - 1),

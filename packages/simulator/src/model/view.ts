@@ -23,6 +23,7 @@ import { openOf, recordedOn } from "./journal.ts";
 import { bucketsOf, slotsTakenIn } from "./limit-buckets.ts";
 import { ticketsIn } from "./limit-queues.ts";
 import { SCOPES, SERVICES } from "./limit-rules.ts";
+import { requestOf } from "./links.ts";
 import {
   type ModelInvocation,
   type ModelObject,
@@ -30,6 +31,7 @@ import {
   type ModelTimer,
   type Window,
 } from "./model-state.ts";
+import { modelPartitionParts, partitionRowParts } from "./partition-view.ts";
 import { modelScheduleParts, scheduleRowParts } from "./schedule-view.ts";
 import { liveOn } from "./services.ts";
 import { topicName } from "./stream-state.ts";
@@ -74,6 +76,8 @@ export function viewInvocation(state: ModelState, invocation: ModelInvocation): 
   const { id, status, result, journal, seedId } = invocation;
   const isLive = status !== "completed";
   const open = [...openOf(invocation)].map(([completionId, command]) => {
+    const request = requestOf(invocation, completionId);
+    if (request?.completionId === completionId) return `${completionId} remote ${request.target} 0`;
     const failures = invocation.stepFailures.get(completionId)?.failures ?? 0;
     return `${completionId} ${KINDS.get(command.type) ?? "?"} ${detailOf(invocation, command, completionId)} ${failures}`;
   });
@@ -89,6 +93,7 @@ export function viewInvocation(state: ModelState, invocation: ModelInvocation): 
     "waits for timer": timers[0] === undefined ? undefined : timers[0].due,
     open: sorted(open),
     "recorded on": isLive ? recordedOn(invocation) : undefined,
+    "missing replies": isLive ? undefined : invocation.requests.length,
     "next removal": isLive ? undefined : nextExpiry(invocation),
     ...journalParts(journal.map((entry) => ({ ...entry, text: messageText(entry.message) }))),
   });
@@ -123,6 +128,7 @@ export function viewRow(tables: Tables, row: Readonly<Invocation>): Fields {
     "waits for timer": due === undefined ? undefined : [due, due],
     open: sorted(open),
     "recorded on": isLive ? row.recordedOn : undefined,
+    "missing replies": isLive ? undefined : (row.extras?.unconfirmed?.count ?? 0),
     "next removal": isLive ? undefined : [row.nextRemovalAt, row.nextRemovalAt],
     ...journalParts(tables.journal(row).map((entry) => ({ ...entry, text: entryText(entry) }))),
   });
@@ -147,7 +153,7 @@ type Common = Pick<
 > & {
   readonly status: InvocationStatus;
   readonly isLive: boolean;
-  readonly waiters: ReadonlyArray<{ readonly id: string; readonly completionId: number }>;
+  readonly waiters: Readonly<ModelInvocation["waiters"]>;
 };
 
 function invocationParts(known: Common): Parts {
@@ -166,7 +172,7 @@ function invocationParts(known: Common): Parts {
     "lost attempts": isLive ? known.lostAttempts : undefined,
     "last failure": isLive ? known.lastFailure : undefined,
     awaiting: awaiting === undefined ? undefined : textOf(awaiting),
-    waiters: list(known.waiters.map(({ id, completionId }) => `${id} as ${completionId}`)),
+    waiters: list(known.waiters.map(({ kind, id, completionId }) => `${kind} of ${id} as ${completionId}`)),
     "kept until": isLive ? undefined : known.keptUntil,
   };
 }
@@ -240,12 +246,22 @@ function timerView({
 
 // -- everything ------------------------------------------------------------------------------------------------------
 
+export function viewPartition(state: ModelState): Fields {
+  return fields({ now: state.now, epoch: state.epoch, ...modelPartitionParts(state) });
+}
+
+export function viewPartitionRows(tables: Tables): Fields {
+  return fields({ now: tables.meta.now, epoch: tables.meta.epoch, ...partitionRowParts(tables) });
+}
+
 export function viewModel(state: ModelState): View {
   const view = new Map<string, Fields>();
-  view.set("partition", fields({ now: state.now, epoch: state.epoch }));
+  view.set("partition", viewPartition(state));
   for (const [id, each] of state.invocations) view.set(`invocation ${id}`, viewInvocation(state, each));
   for (const [name, object] of state.objects) view.set(`object ${name}`, viewObject(object));
-  for (const timer of state.timers.values()) view.set(...timerView(timer));
+  // A stack of tasks is identified by the number of its timer.
+  for (const [number, timer] of state.timers)
+    view.set(...timerView(timer.kind === "tasks" ? { ...timer, id: String(number) } : timer));
   for (const { id, url, revisions, overrides } of state.deployments.values())
     view.set(`deployment ${id}`, deploymentView(url, revisions, overrides, liveOn(state, id)));
   for (const [pattern, rule] of state.limitRules) view.set(`limit rule ${pattern}`, ruleView(rule));
@@ -269,7 +285,7 @@ export function viewModel(state: ModelState): View {
 
 export function viewTables(tables: Tables): View {
   const view = new Map<string, Fields>();
-  view.set("partition", fields({ now: tables.meta.now, epoch: tables.meta.epoch }));
+  view.set("partition", viewPartitionRows(tables));
   for (const [id, row] of tables.invocations.all()) view.set(`invocation ${id}`, viewRow(tables, row));
   for (const [key, row] of tables.objects.all()) {
     view.set(`object ${objectName(splitObjectKey(key))}`, viewObjectRow(tables, key, row));
@@ -277,7 +293,8 @@ export function viewTables(tables: Tables): View {
   for (const [key, row] of tables.timers.all()) {
     const due = timerDue(key);
     const id = row.kind === "promises" ? objectName(splitObjectKey(row.id)) : row.id;
-    view.set(...timerView({ ...row, id, due: [due, due] }));
+    const number = String(Number(key.split("-")[1]));
+    view.set(...timerView({ ...row, id: row.kind === "tasks" ? number : id, due: [due, due] }));
   }
   for (const [id, { url, revisions, overrides, live }] of tables.deployments.all())
     view.set(`deployment ${id}`, deploymentView(url, revisions, new Map(Object.entries(overrides)), live));

@@ -1,0 +1,55 @@
+/**
+ * Models how deferred cancellations and kills take effect: when their tasks run, or earlier if a record involves an invocation
+ * that they have yet to reach (docs/internals/decisions/call-trees.md#records-between-slices).
+ */
+
+import { cancel, cancelOnly, hasBegun, killAndPush } from "./lifecycle.ts";
+import type { ModelInvocation, ModelState } from "./model-state.ts";
+import type { ModelTask } from "./partition-state.ts";
+import {
+  callersOf,
+  forward,
+  hasTask,
+  pendingStop,
+  push,
+  runLater,
+  stopsOf,
+  withdraw,
+  type Stack,
+} from "./tasks.ts";
+
+/** Runs the tasks of a stack, including those that they add. */
+export function runStack(state: ModelState, stack: Stack): void {
+  for (;;) {
+    const next = state.tasks.findLast((each) => each.stack === stack.name);
+    if (next === undefined) return;
+    withdraw(state, (each) => each === next);
+    if (!forward(state, next)) runStop(state, stack, next);
+  }
+}
+
+/** Cancels or kills a local invocation, and adds its callees to the stack. */
+export function runStop(state: ModelState, stack: Stack, { task, by = "" }: Omit<ModelTask, "stack">): void {
+  const subject = state.invocations.get(task.subject);
+  if (subject === undefined || subject.status === "completed") return;
+  state.affected.add(subject.id);
+  if (task.kind === "kill") killAndPush(state, stack, subject);
+  else push(state, stack, stopsOf("cancel", subject, cancelOnly(state, subject, by, false)), by);
+}
+
+/** Kills an invocation before its task runs. The callers that the same kill would reach are killed first. */
+export function killEarly(state: ModelState, invocation: ModelInvocation): void {
+  const line = new Set([invocation]);
+  for (const each of line)
+    for (const caller of callersOf(state, each)) if (pendingStop(state, caller) === "kill") line.add(caller);
+  const stack: Stack = {};
+  for (const each of [...line].toReversed()) if (each.status !== "completed") killAndPush(state, stack, each);
+  runLater(state, stack);
+}
+
+/** Ends an invocation that has not started and is about to be stopped, so that a new call can use its key. */
+export function stopUnstarted(state: ModelState, invocation: ModelInvocation | undefined): void {
+  if (invocation === undefined || invocation.status === "completed" || hasBegun(invocation)) return;
+  if (pendingStop(state, invocation) === "kill") killEarly(state, invocation);
+  else if (hasTask(state, "cancel", invocation)) cancel(state, invocation);
+}

@@ -1,0 +1,65 @@
+/**
+ * Models the receiver's side of `invoke` and `lookup` messages (docs/internals/decisions/partitions.md). Rules:
+ *
+ * - Each request gets exactly one reply, and is never rejected, even if the inbox is full.
+ * - A call or attach whose reply has no result becomes a waiter.
+ * - The receiver does not search for deadlocks, because the requester is in another partition.
+ */
+
+import { conflictOf, outputOf, rescheduleResult } from "./calls.ts";
+import { stopUnstarted } from "./deferred-stops.ts";
+import { entryOf } from "./journal.ts";
+import { cancel } from "./lifecycle.ts";
+import { send } from "./links.ts";
+import type { ModelState } from "./model-state.ts";
+import type { MessageOf } from "./partition-state.ts";
+import { schemaStamp } from "./services.ts";
+import { existing, inputOf, submit } from "./submit.ts";
+
+export function serveInvoke(state: ModelState, from: number, message: MessageOf<"invoke">): void {
+  const { requester, id, target, isCancelled = false } = message;
+  if (requester === undefined) throw new Error("The model covers only the remote calls of handlers");
+  const input = inputOf(message.bytes);
+  stopUnstarted(state, existing(state, id, target));
+  const known = existing(state, id, target);
+  const callee =
+    known ??
+    submit(state, {
+      ...message,
+      idempotencyKey: message.idempotencyKey,
+      // The callee of a cancelled caller must not start, whatever the sender's clock says.
+      startAt: isCancelled ? state.now + 1 : message.startAt,
+      journal: [entryOf(input, 0, { cause: schemaStamp(state, target) })],
+      queueing: message.extras?.queueing,
+    });
+  state.affected.add(callee.id);
+  const isCall = requester.kind === "call";
+  const result = isCall ? ((known && conflictOf(state, known, input.value)) ?? callee.result) : undefined;
+  send(state, from, {
+    kind: "reply",
+    requester,
+    id: callee.id,
+    alias: callee.id === id ? undefined : id,
+    result,
+  });
+  if (requester.resultId === undefined || result !== undefined) return;
+  callee.waiters.push({ kind: "call", id: requester.id, completionId: requester.resultId });
+  if (isCancelled) cancel(state, callee);
+}
+
+export function serveLookup(state: ModelState, from: number, message: MessageOf<"lookup">): void {
+  const { requester, workflow, startAt = 0 } = message;
+  const wanted = workflow === undefined ? message.id : state.object(workflow).runId;
+  const target = state.invocations.get(wanted ?? "");
+  const id = target?.id ?? message.id;
+  const reply = { kind: "reply", requester, id } as const;
+  state.affected.add(id);
+  if (requester.kind === "reschedule") {
+    send(state, from, { ...reply, result: rescheduleResult(state, id, startAt) });
+  } else if (requester.kind === "attach" && target !== undefined && target.result === undefined) {
+    target.waiters.push({ kind: "attach", id: requester.id, completionId: requester.completionId });
+    send(state, from, reply);
+  } else {
+    send(state, from, { ...reply, result: outputOf(target) });
+  }
+}

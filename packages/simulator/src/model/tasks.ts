@@ -1,0 +1,113 @@
+/**
+ * Models the work that a record defers because it involves another partition (docs/internals/decisions/call-trees.md): the
+ * cancellation or kill of callees, and the removal of remote waiters. Tasks form stacks, and a timer runs a whole stack.
+ */
+
+import { openOf } from "./journal.ts";
+import { remoteOwnerOf, requestOf, send } from "./links.ts";
+import type { ModelInvocation, ModelState } from "./model-state.ts";
+import type { MessageOf, ModelTask } from "./partition-state.ts";
+
+export type Task = MessageOf<"task">["task"];
+export type Stop = "cancel" | "kill";
+
+/** A stack gets its name with its first tasks. */
+export type Stack = { name?: string };
+
+/** Adds tasks that run in the given order, before the tasks that are already on the stack. */
+export function push(state: ModelState, stack: Stack, tasks: readonly Task[], by?: string): void {
+  if (tasks.length === 0) return;
+  const number = state.takeNumber();
+  stack.name ??= `stack ${number}`;
+  for (const task of tasks.toReversed()) state.tasks.push({ task, by, stack: stack.name });
+}
+
+export function runLater(state: ModelState, { name }: Stack): void {
+  if (name === undefined) return;
+  state.setTimer({ kind: "tasks", id: name, completionId: 0, due: [state.now, state.now] });
+}
+
+export function defer(state: ModelState, tasks: readonly Task[], by?: string): void {
+  const stack: Stack = {};
+  push(state, stack, tasks, by);
+  runLater(state, stack);
+}
+
+/** Removes and returns the tasks that match. */
+export function withdraw(state: ModelState, matches: (each: ModelTask) => boolean): ModelTask[] {
+  const withdrawn = state.tasks.filter(matches);
+  state.tasks = state.tasks.filter((each) => !withdrawn.includes(each));
+  return withdrawn;
+}
+
+export function stopsOf(kind: Stop, caller: ModelInvocation, callees: readonly string[]): Task[] {
+  return callees.map((subject) => ({ kind, subject, source: caller.id, number: 0 }));
+}
+
+/** Returns the tasks that remove an invocation from remote waiter lists. A call that has no reply yet is left to its reply. */
+export function leavesOf(state: ModelState, waiter: ModelInvocation): Task[] {
+  if (state.placement === undefined) return [];
+  return [...openOf(waiter).keys()].flatMap((number) => {
+    const subject = waiter.targets.get(number);
+    if (subject === undefined || remoteOwnerOf(state, subject) === undefined) return [];
+    return requestOf(waiter, number) === undefined
+      ? { kind: "leave", subject, source: waiter.id, number }
+      : [];
+  });
+}
+
+/** Sends a task to the partition of its subject. Returns false if the subject is local. */
+export function forward(state: ModelState, { task, by }: Omit<ModelTask, "stack">): boolean {
+  const to = remoteOwnerOf(state, task.subject);
+  if (to === undefined) return false;
+  if (task.kind !== "leave" || mayLeave(state, task)) send(state, to, { kind: "task", task, by });
+  return true;
+}
+
+/**
+ * A waiter stays if a stop from the same source has yet to be sent, because a stop requires its source to be a caller. It also
+ * stays if a new invocation with the source's ID has made the same request.
+ */
+function mayLeave(state: ModelState, { subject, source, number }: Task): boolean {
+  if (state.tasks.some(({ task }) => isStopOf(task, subject) && task.source === source)) return false;
+  const successor = state.invocations.get(source);
+  if (successor === undefined || successor.status === "completed") return true;
+  return (requestOf(successor, number)?.target ?? successor.targets.get(number)) !== subject;
+}
+
+/** Sends the deferred stops of a remote invocation immediately, so that they cannot affect a later call with its ID. */
+export function forwardStopsOf(state: ModelState, id: string): void {
+  for (const stop of withdraw(state, ({ task }) => isStopOf(task, id))) forward(state, stop);
+}
+
+function isStopOf({ kind, subject }: Task, id: string): boolean {
+  return subject === id && kind !== "leave";
+}
+
+export function hasTask(state: ModelState, kind: Stop, { id }: ModelInvocation): boolean {
+  return state.tasks.some(({ task }) => task.kind === kind && task.subject === id);
+}
+
+/** Returns the local invocations that have called an invocation and are waiting for it. */
+export function callersOf(state: ModelState, { id, waiters }: ModelInvocation): ModelInvocation[] {
+  const ids = waiters.filter(({ kind }) => kind === "call").map((waiter) => waiter.id);
+  if (state.newCall?.callee === id) ids.push(state.newCall.caller);
+  return ids.flatMap((each) => state.invocations.get(each) ?? []);
+}
+
+/**
+ * Returns the stop that a deferred task will bring to an invocation, directly or through its callers. A cancellation does not
+ * pass through an invocation that is already cancelled.
+ */
+export function pendingStop(state: ModelState, invocation: ModelInvocation): Stop | undefined {
+  if (state.tasks.length === 0) return undefined;
+  return (["kill", "cancel"] as const).find((stop) => {
+    const line = new Set([invocation]);
+    for (const each of line) {
+      if (stop === "cancel" && each.cancel !== "none") continue;
+      if (hasTask(state, stop, each)) return true;
+      for (const caller of callersOf(state, each)) line.add(caller);
+    }
+    return false;
+  });
+}
