@@ -9,6 +9,7 @@
 import type { RowSource } from "@holdfast/engine";
 
 import { ModelMonitor } from "../model/model-monitor.ts";
+import type { ModelState } from "../model/model-state.ts";
 import { ActMonitor } from "./acts.ts";
 import { AgreementMonitor } from "./agreement.ts";
 import { AttemptMonitor } from "./attempts.ts";
@@ -50,6 +51,7 @@ export class Invariants {
   readonly #tally: Tally;
   readonly #log: LogMonitor;
   readonly #fold: DurableFold;
+  readonly #model: ModelMonitor | undefined;
   /** The monitors, most specific first. One fault can violate several invariants, and only the first violation is reported. */
   readonly #monitors: readonly Monitor[];
   #sequence = 0;
@@ -59,6 +61,7 @@ export class Invariants {
     const judge = this.#tally;
     this.#fold = new DurableFold();
     this.#log = new LogMonitor(judge);
+    this.#model = usesModel ? new ModelMonitor(judge, this.#fold) : undefined;
     this.#monitors = [
       new TimerMonitor(judge),
       new ScheduleMonitor(judge, this.#fold),
@@ -83,7 +86,7 @@ export class Invariants {
       ...(hasStreams
         ? [new StreamMonitor(judge, this.#fold), new EventMonitor(judge, this.#fold), new ListMonitor(judge)]
         : []),
-      ...(usesModel ? [new ModelMonitor(judge, this.#fold.tables)] : []),
+      ...(this.#model === undefined ? [] : [this.#model]),
       ...further(this.#fold, judge),
     ];
     for (const { ids } of [this.#log, ...this.#monitors]) this.#tally.add(ids);
@@ -94,15 +97,20 @@ export class Invariants {
     return this.#tally.checks;
   }
 
+  /** Undefined if the run does not use the reference model. */
+  get modelState(): ModelState | undefined {
+    return this.#model?.state;
+  }
+
   /** Returns the newest invocation with this id in the durable log. */
   account(id: string): Account | undefined {
     return this.#fold.account(id);
   }
 
-  /** Continues with the rows of a new partition. */
+  /** Continues with the rows of a new partition. The model does not read them, because it predicts the growth itself. */
   adopt(rows: RowSource, position: number): void {
     const step = this.#fold.adopt(rows, position);
-    for (const monitor of this.#monitors) monitor.follow?.(step);
+    for (const monitor of this.#monitors) if (monitor !== this.#model) monitor.follow?.(step);
   }
 
   /** Checks an event. `at` is the engine's time in epoch milliseconds. Throws an `InvariantViolation`. */

@@ -5,6 +5,7 @@
 
 import { partitionOfId, type Layout } from "@holdfast/engine";
 
+import { grow } from "../model/growth.ts";
 import { layoutOf } from "../world/partitions/partition-network.ts";
 import type { PartitionTuning } from "../world/tuning.ts";
 import type { Account } from "./durable-fold.ts";
@@ -30,7 +31,6 @@ export class PartitionedInvariants {
       (_, partition) =>
         new Invariants({
           ...options,
-          usesModel: options.usesModel && tuning.initial === undefined,
           further: (fold, judge) => {
             this.#sides.push({ partition, fold, judge });
             const exchange: Monitor = {
@@ -54,6 +54,8 @@ export class PartitionedInvariants {
 
   #grow({ layout, rows, position }: EventOf<"grown">): void {
     checkGrowth(this.#sides.slice(0, this.#layout.count), layout, rows);
+    const models = this.#partitions.flatMap(({ modelState }) => modelState ?? []);
+    grow(models, this.#layout.count, layout);
     this.#layout = layout;
     this.#exchange = [];
     for (const [partition, own] of rows.entries()) this.#partitions[partition]?.adopt(own, position);

@@ -3,13 +3,12 @@
  * tables.
  */
 
-import type { Tables } from "@holdfast/engine";
-
-import type { Step } from "../invariants/durable-fold.ts";
+import type { DurableFold, Step } from "../invariants/durable-fold.ts";
 import type { Judge, Monitor, RestFacts } from "../invariants/monitor.ts";
 import type { WorldEvent } from "../invariants/world-event.ts";
 import { describeDifference, type Difference } from "./compare.ts";
 import { ModelDifferential } from "./model-differential.ts";
+import type { ModelState } from "./model-state.ts";
 
 /**
  * A violation means that the model or the product has a bug, or that their authors interpreted the documentation
@@ -22,24 +21,32 @@ export class ModelMonitor implements Monitor {
   readonly ids: readonly string[] = [ID];
   readonly #differential = new ModelDifferential();
   readonly #judge: Judge;
-  readonly #tables: Tables;
+  readonly #fold: DurableFold;
 
-  /** `tables` belongs to the state machine whose steps this monitor follows. */
-  constructor(judge: Judge, tables: Tables) {
+  /** `fold` is the state machine whose steps this monitor follows. */
+  constructor(judge: Judge, fold: DurableFold) {
     this.#judge = judge;
-    this.#tables = tables;
+    this.#fold = fold;
+  }
+
+  get state(): ModelState {
+    return this.#differential.model.state;
   }
 
   /**
-   * After each record, only the affected state is compared. The entire state is compared after each restart and at the end
-   * of the run.
+   * After each record, only the affected state is compared. The entire state is compared after each restart, after a
+   * growth, and at the end of the run.
    */
   observe({ kind }: WorldEvent): void {
-    if (kind === "recovered") this.#mustAgree(this.#differential.compareAll(this.#tables), "startup");
+    if (kind !== "recovered" && kind !== "grown") return;
+    this.#mustAgree(
+      this.#differential.compareAll(this.#fold.tables),
+      kind === "grown" ? "growth" : "startup",
+    );
   }
 
   follow({ record, outcome, effects }: Step): void {
-    this.#mustAgree(this.#differential.apply(record, outcome, effects, this.#tables), record.body.kind);
+    this.#mustAgree(this.#differential.apply(record, outcome, effects, this.#fold.tables), record.body.kind);
   }
 
   atRest({ tables }: RestFacts): void {

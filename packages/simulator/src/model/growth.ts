@@ -1,0 +1,106 @@
+/**
+ * Models `holdfast partitions grow` (docs/internals/decisions/partitions.md#growth). Rules:
+ *
+ * - All messages are delivered and all deferred tasks run before the data is divided.
+ * - Invocations, objects and their timers go to their new owners. Every partition keeps the configuration.
+ * - Audit links follow their invocations. Most other documents stay in the partition with the old number.
+ * - Running and waiting invocations lose their slots, and are admitted again in order.
+ */
+
+import { must, type Layout } from "@holdfast/engine";
+
+import { runStack } from "./deferred-stops.ts";
+import { startAttempt } from "./lifecycle.ts";
+import { linkTo, otherPartitions, remoteOwnerOf, remoteOwnerOfKey } from "./links.ts";
+import type { ModelInvocation, ModelState, ModelTimer } from "./model-state.ts";
+import { applyMessage } from "./receive.ts";
+
+const SHARED_DOCUMENTS = new Set(["ids-secret", "stream-tokens/secret", "incident-cursors/failed-undos"]);
+
+/**
+ * Turns each state into the state of the new partition with its index. Each state must start as a copy of the old partition
+ * from which it takes its rows, so every `oldCount` consecutive states are a copy of the whole installation.
+ */
+export function grow(states: readonly ModelState[], oldCount: number, layout: Layout): void {
+  for (let first = 0; first < states.length; first += oldCount) settle(states.slice(first, first + oldCount));
+  for (const [partition, state] of states.entries()) {
+    state.placement = { ...layout, partition };
+    state.configVersion = 0;
+    state.links.clear();
+    keepOwnRows(state);
+    keepOwnDocuments(state, partition < oldCount);
+    admitAgain(state);
+  }
+}
+
+function settle(partitions: readonly ModelState[]): void {
+  for (let isBusy = true; isBusy;) {
+    for (const state of partitions) runDeferredTasks(state);
+    isBusy = false;
+    for (const [from, sender] of partitions.entries())
+      for (const to of otherPartitions(sender)) {
+        const receiver = must(partitions[to], "receiver");
+        const { outbox, acknowledged } = linkTo(sender, to);
+        const unreceived = outbox.slice(linkTo(receiver, from).received - acknowledged);
+        for (const message of unreceived) applyMessage(receiver, from, message);
+        isBusy ||= unreceived.length > 0;
+      }
+  }
+}
+
+function runDeferredTasks(state: ModelState): void {
+  for (const [number, { kind, id }] of state.timers) {
+    if (kind !== "tasks") continue;
+    state.timers.delete(number);
+    runStack(state, { name: id });
+  }
+}
+
+function keepOwnRows(state: ModelState): void {
+  const isRemote = ({ kind, id }: ModelTimer): boolean => {
+    const workflow = kind === "promises" ? state.objects.get(id) : undefined;
+    return (workflow ? remoteOwnerOfKey(state, workflow.address) : remoteOwnerOf(state, id)) !== undefined;
+  };
+  state.clearTimers(isRemote);
+  for (const id of state.invocations.keys())
+    if (remoteOwnerOf(state, id) !== undefined) state.invocations.delete(id);
+  for (const [name, { address }] of state.objects)
+    if (remoteOwnerOfKey(state, address) !== undefined) state.objects.delete(name);
+}
+
+function keepOwnDocuments(state: ModelState, hasOldNumber: boolean): void {
+  for (const key of state.documents.keys()) {
+    const [kind, id = ""] = key.split("/");
+    const isKept =
+      kind === "audit-links"
+        ? remoteOwnerOf(state, id) === undefined
+        : hasOldNumber || SHARED_DOCUMENTS.has(key);
+    if (!isKept) state.documents.delete(key);
+  }
+}
+
+function admitAgain(state: ModelState): void {
+  const all = [...state.invocations.values()];
+  const admitted = all
+    .filter(({ status, readySince }) => status === "running" || readySince !== undefined)
+    .toSorted(byAdmission);
+  state.turns.clear();
+  state.streaks.clear();
+  for (const invocation of all) {
+    invocation.isRetriedSoon = false;
+    invocation.readySince = undefined;
+    invocation.handlerBucket = undefined;
+    invocation.claim = undefined;
+  }
+  for (const invocation of admitted) invocation.status = "ready";
+  for (const invocation of admitted) startAttempt(state, invocation);
+}
+
+/** Running invocations come first, then those that have started, then new calls. The lines of the limit queues are interleaved. */
+function byAdmission(a: ModelInvocation, b: ModelInvocation): number {
+  const rank = ({ status, attempt }: ModelInvocation): number =>
+    status === "running" ? 0 : attempt > 0 ? 1 : 2;
+  const position = ({ status, linePosition = 0 }: ModelInvocation): number =>
+    status === "running" ? 0 : linePosition;
+  return rank(a) - rank(b) || position(a) - position(b) || (a.id < b.id ? -1 : 1);
+}
