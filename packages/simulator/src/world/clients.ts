@@ -57,6 +57,8 @@ export type ClientsOptions = {
   readonly lifetime: Lifetime;
   readonly emit: (event: WorldEvent) => void;
   readonly streams: StreamClients;
+  /** The message with which a client rejects an awakeable or a promise. */
+  readonly rejection: string;
   /** Adds an entry to the state of an object, as an operator would. */
   readonly patchState: (key: string) => void;
   /** Sets or removes the rule for a pattern. Returns false if the engine rejects the change or is down. */
@@ -199,7 +201,7 @@ export class Clients {
         ? `/restate/awakeables/${what.id}/${verb}`
         : `/restate/promises/flow/${what.key}/${what.name}/${verb}`;
     const value = what.kind === "awakeable" ? "settled" : what.name;
-    const body = what.reject ? JSON.stringify({ message: "no" }) : JSON.stringify(value);
+    const body = what.reject ? JSON.stringify({ message: this.#options.rejection }) : JSON.stringify(value);
     this.#ask({
       verb: what.kind === "awakeable" ? "signal" : "promise",
       to: INGRESS,

@@ -11,6 +11,7 @@ import { parseManifest } from "@holdfast/server/internals";
 import type { WorldEvent } from "../invariants/world-event.ts";
 import { DrawnDefaults } from "../programs/drawn-defaults.ts";
 import type { ProgramHost } from "../programs/host.ts";
+import { REJECTED } from "../programs/interpret-waits.ts";
 import type { ServicesVersion } from "../programs/services.ts";
 import type { Random } from "../random.ts";
 import { Clients } from "./clients.ts";
@@ -94,6 +95,8 @@ export class World {
     });
     this.clients = new Clients({
       streams: this.#streams,
+      // PAR-6 predicts the message, and cannot know whether a client or a handler rejects a promise first.
+      rejection: tuning.partitions === undefined ? "no" : REJECTED,
       network: this.network,
       lifetime: this.clientsLifetime,
       emit: (event) => this.emit(event),
