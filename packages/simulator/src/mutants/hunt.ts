@@ -81,7 +81,7 @@ async function byPlan({ name }: Mutant): Promise<Found | undefined> {
 
 async function byHistories({ name, file, theme }: Mutant): Promise<Found | undefined> {
   if (!FOLD.test(file) || name in firstSeeds()) return undefined;
-  // Histories are compared with the model, which has no slices and no messages.
+  // Histories have one partition, and are compared with the model, which has no slices.
   if (["slices", "backlog", "partitions"].includes(theme ?? "")) return undefined;
   const themed = theme === undefined ? [] : ["--theme", theme];
   const text = await failureWith(name, ["--histories", String(HISTORIES_MAX), ...themed]);
