@@ -41,6 +41,13 @@ describe("the simulator", () => {
     assert.ok((checks.get("PAR-7") ?? 0) > 0);
   });
 
+  for (const seed of ["partitions-mutants-1", "growth-mutants-15"])
+    it(`compares each partition with the reference model: ${seed}`, async () => {
+      const { failure, checks } = await runTrapped(seed);
+      assert.equal(failure, undefined, failure?.message);
+      assert.ok((checks.get("MODEL-1") ?? 0) > 0);
+    });
+
   it("shrinks a plan to the items that its failure needs", async () => {
     const plan = planOf("shrink");
     const [wanted] = plan.operations.filter(({ kind }) => kind === "submit");
