@@ -21,6 +21,7 @@ import type { Step } from "./durable-fold.ts";
 import { isSameBytes } from "./entries.ts";
 import type { Monitor } from "./monitor.ts";
 import { RemoteCalls, type Side } from "./remote-calls.ts";
+import { SharedLimits } from "./shared-limits.ts";
 import type { WorldEvent } from "./world-event.ts";
 
 /** All durable messages of one direction, and the number of them that the receiver has durably applied. */
@@ -30,6 +31,7 @@ export class Exchange {
   readonly #layout: Layout;
   readonly #links = new Map<string, Link>();
   readonly #calls = new RemoteCalls((from, to) => this.#link(from, to));
+  readonly #limits = new SharedLimits();
   #configuration: string | undefined;
 
   constructor(layout: Layout) {
@@ -81,6 +83,7 @@ export class Exchange {
       return [{ to: effect.to, message: decodePartitionMessage(bytes) }];
     });
     this.#calls.follow(side, step, { applied: applied.map(decodePartitionMessage), sent });
+    this.#limits.follow(side, step);
     for (const { id, target, idempotencyKey } of step.created) {
       const place = placeOf(this.#layout, { ...target, idempotencyKey });
       const owner = place === undefined ? side.partition : partitionOfPlace(this.#layout, place);

@@ -34,7 +34,7 @@ export class PartitionedInvariants {
           further: (fold, judge) => {
             this.#sides.push({ partition, fold, judge });
             const exchange: Monitor = {
-              ids: ["PAR-1", "PAR-2", "PAR-3", "PAR-4", "PAR-5"],
+              ids: ["PAR-1", "PAR-2", "PAR-3", "PAR-4", "PAR-5", "PAR-8"],
               follow: (step) => this.#exchange[partition]?.follow?.(step),
               observe: (...told) => this.#exchange[partition]?.observe?.(...told),
               atRest: (facts) => this.#exchange[partition]?.atRest?.(facts),

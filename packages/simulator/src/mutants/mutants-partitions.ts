@@ -88,6 +88,14 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     replace: "fold.at + 1 : 0,",
   },
   {
+    name: "permits-ignore-used-slots",
+    theme: "partitions",
+    breaks: "Partition 0 grants permits without counting the slots that are already in use.",
+    file: "packages/engine/src/rules/limit-ledger.ts",
+    find: "      total.slots += account.slots;\n",
+    replace: "",
+  },
+  {
     name: "growth-admits-waiting-calls-first",
     theme: "growth",
     breaks: "After a growth, waiting calls take the slots of the invocations that were running.",

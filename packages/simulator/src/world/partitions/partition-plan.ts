@@ -9,6 +9,8 @@ import type { Tuning } from "../tuning.ts";
 
 /** Longer than any run. */
 const KEPT_MS = 1_000 * 86_400_000;
+const SMALL_SLICE = 2;
+const SHARED_PATTERNS = ["handler:thing/*", "handler:thing/go", "handler:plain/*"];
 const SEND = { kind: "submit", mode: "send", delayMs: 0 } as const;
 /** The operations that can change the outcome of a program. */
 const INTERFERING: ReadonlySet<Operation["kind"]> = new Set([
@@ -56,10 +58,14 @@ export function withPartitions(random: Random, plan: Plan): Plan {
     linkMs: random.pick([0.1, 2, 50]),
     isPredictable,
   };
+  const fold = foldOf(random, plan.tuning, isPredictable);
+  // The reference model has no permits, so only the runs that do not use it get these rules.
+  if (fold.sliceSize === SMALL_SLICE)
+    drawSharedLimits({ ...draft, random: random.fork("limits") }, plan.healAt);
   const byTime = (a: Fault | Operation, b: Fault | Operation): number => a.at - b.at || a.id - b.id;
   return {
     ...plan,
-    tuning: { ...plan.tuning, fold: foldOf(random, plan.tuning, isPredictable), partitions },
+    tuning: { ...plan.tuning, fold, partitions },
     operations: operations.sort(byTime),
     faults: faults.sort(byTime),
   };
@@ -87,7 +93,7 @@ export function withGrowth(random: Random, base: Plan): Plan {
 }
 
 function foldOf(random: Random, { fold }: Tuning, isPredictable: boolean): Tuning["fold"] {
-  const sliceSize = random.pick([fold.sliceSize, fold.sliceSize, 2]);
+  const sliceSize = random.pick([fold.sliceSize, fold.sliceSize, SMALL_SLICE]);
   if (!isPredictable) return { ...fold, sliceSize };
   const { journalEntriesMax } = defaultFoldSettings;
   const retention = {
@@ -148,6 +154,26 @@ function drawReuse({ random, count, add, strike }: Draft, at: number): void {
     const of = add(at + after, { ...SEND, program: { target: { service: "plain" }, body }, idempotencyKey });
     for (const [turn, kind] of (["kill", "purge", "again"] as const).entries())
       add(at + 800 + 300 * turn + random.below(100), { kind, of });
+  }
+}
+
+/** Adds limits that span partitions, and bursts of calls that compete for them while links fail and the limits change. */
+function drawSharedLimits(draft: Draft, healAt: number): void {
+  const { random, add } = draft;
+  const setRule = (at: number, pattern: string): void => {
+    const rate = random.chance(0.3) ? { rate: "20/1s", burst: 3 } : {};
+    add(at, { kind: "rule", pattern, does: { concurrency: random.between(1, 3), ...rate } });
+  };
+  setRule(1, "handler:thing/*");
+  for (let bursts = 2; bursts > 0; bursts--) {
+    const at = 100 + random.below(healAt * 0.6);
+    for (let index = random.between(6, 10); index > 0; index--) {
+      const target = { service: "thing", key: `limited-${index}`, handler: "go" } as const;
+      const step = { kind: "run", plan: "slow", times: 1, ms: random.pick([20, 300]) } as const;
+      add(at + random.below(400), { ...SEND, program: { target, body: [step] } });
+    }
+    drawLinkFault(draft, at + random.below(600));
+    if (random.chance(0.5)) setRule(at + random.below(600), random.pick(SHARED_PATTERNS));
   }
 }
 
