@@ -21,7 +21,7 @@ type InvokeRecord = Extract<RecordBody, { readonly kind: "invoke" }>;
 
 /** Added to the age of a request. It covers the time in transit and in queues, and the clock difference between leaders. */
 const MARGIN_MS = MINUTE;
-/** The disk budget removes the oldest invocations early, so a longer retention period is not relied on. */
+/** The disk budget can remove an invocation without a key early, so its retention period counts only up to this value. */
 const RETENTION_MS_MAX = 5 * MINUTE;
 
 /**
@@ -40,7 +40,7 @@ export function findEarlierAttempt(
   if (mayHaveMoved(engine, forwarded, { ...record.target, idempotencyKey: record.idempotencyKey }))
     return findMoved(engine, requestId, record) ?? "unknown";
   if (record.target.kind === "run" && runOf(tables, record.target) !== undefined) return undefined;
-  return ageMs + MARGIN_MS < Math.min(retentionOf(tables, record), RETENTION_MS_MAX) ? undefined : "unknown";
+  return ageMs + MARGIN_MS < retentionOf(tables, record) ? undefined : "unknown";
 }
 
 /** Returns true if a rule that determines the call's partition and ID may have changed since the request was first sent. */
@@ -76,9 +76,11 @@ function canJoin(tables: Tables, row: Readonly<Invocation>, record: InvokeRecord
   return row.inputHash === record.inputHash && (row.status !== "completed" || hasBegun(tables, row));
 }
 
+/** Returns the minimum time for which the call's invocation is retained after it completes. */
 function retentionOf(tables: Tables, { target, idempotencyKey }: InvokeRecord): number {
   const { service, handler, kind } = target;
   const settings = tables.handlerSettings(tables.service(service)?.deployment, service, handler);
   if (kind === "run") return settings.workflowRetentionMs;
-  return idempotencyKey === undefined ? settings.journalRetentionMs : settings.idempotencyRetentionMs;
+  if (idempotencyKey !== undefined) return settings.idempotencyRetentionMs;
+  return Math.min(settings.journalRetentionMs, RETENTION_MS_MAX);
 }

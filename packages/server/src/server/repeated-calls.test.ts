@@ -96,6 +96,24 @@ it("does not run an old call again after the disk budget has removed it", async 
   assert.deepEqual([(await response).error, runs], ["outcome-unknown", ["once"]]);
 });
 
+for (const [name, path, headers] of [
+  ["call with an idempotency key", "keyed/KEY/run", { "idempotency-key": "a" }],
+  ["workflow", "flow/KEY/run"],
+] as const)
+  it(`starts an old ${name} whose first attempt was not recorded`, async (t) => {
+    const { post, runs, key, servers, peers } = await setUp(t);
+    const elapsed = systemClock.elapsed.bind(systemClock);
+    const { engine } = servers[1];
+    const submit = engine.submit.bind(engine);
+    const { mock } = t.mock.method(engine, "submit", (record, ...rest) => {
+      if (record.kind !== "invoke") return submit(record, ...rest);
+      mock.restore();
+      t.mock.method(systemClock, "elapsed", () => elapsed() + 600_000);
+      peers[ENTRY].watchOf(1).interrupt();
+    });
+    assert.deepEqual([await post(path.replace("KEY", key), "once", headers), runs], ["once", ["once"]]);
+  });
+
 it("responds to a repeated call with the retained result", async (t) => {
   const { post, loseResponse, runs, key } = await setUp(t);
   const lost = loseResponse();
