@@ -74,6 +74,16 @@ for (const [what, answer, code] of [
   });
 }
 
+test("a call with an idempotency key is not retried if the server may no longer have the key", async () => {
+  const { client, asked } = twoServers(async () => {
+    const response = await unavailable("outcome-unknown")();
+    response.headers.set("x-holdfast-final", "true");
+    return response;
+  });
+  await assert.rejects(client.call(charge, 1, { idempotencyKey: "order-1" }), { code: "outcome-unknown" });
+  assert.deepEqual(asked, IN_BOTH.slice(0, 1));
+});
+
 test("waiting for an outcome continues on the next server", async () => {
   const { client, asked } = twoServers(lost);
   assert.equal(await client.invocation("inv_1").attach(), "charged");

@@ -2,7 +2,7 @@
  * Selects the server for each request, from a single server or a cluster. All requests go to the same server until it stops
  * responding.
  */
-import { tlsFault } from "@holdfast/protocol";
+import { IngressHeader, tlsFault } from "@holdfast/protocol";
 
 import { maySpareConnection } from "#default-fetch";
 
@@ -50,6 +50,8 @@ export class Servers {
     try {
       const response = await this.#answerOf(url, request);
       if (others.length === 0 || !UNAVAILABLE.has(response.status)) return response;
+      // The call's key may have expired, so another server could run the call again.
+      if (response.headers.has(IngressHeader.final)) return response;
       const problem = problemIn(await response.clone().text());
       // Do not fail over after a handler failure or a pause. A handler can fail with any status and error code, and a pause
       // applies to all servers.

@@ -10,6 +10,8 @@ export const IngressHeader = {
   idempotencyExpires: "idempotency-expires",
   /** Error response: the `source` of the problem. */
   errorSource: "x-restate-error-source",
+  /** Error response: marks an `outcome-unknown` error that must not be retried, because the call could run twice. */
+  final: "x-holdfast-final",
   /** For Restate SDK handlers: the path and query of the request that called them. */
   ingressPath: "x-restate-ingress-path",
   /** Request, from Restate's clients: the limit key of the call. */

@@ -11,7 +11,6 @@ import type { Clock } from "../base/clock.ts";
 import { checkAccess, type AccessRules } from "../http/access.ts";
 import { isEventStreamRequest } from "../http/event-stream-path.ts";
 import {
-  FINAL_HEADER,
   newRequestId,
   type Forwarded,
   type HttpHandler,
@@ -251,7 +250,7 @@ function answerOf({ answer: { status, headers, refusal }, body }: LinkResponse, 
       status === UNAVAILABLE &&
       refusal !== undefined &&
       refusal !== "paused" &&
-      !headers.includes(FINAL_HEADER),
+      !headers.includes(IngressHeader.final),
     refusal,
     passOn: () => {
       if (res.headersSent || res.destroyed) return true;

@@ -27,9 +27,6 @@ export type Forwarded = {
   readonly delivery?: { readonly key: string; readonly idempotencyKey: string | undefined } | undefined;
 };
 
-/** Marks an `outcome-unknown` response that a retry cannot change. The forwarding server passes it on immediately. */
-export const FINAL_HEADER = "x-holdfast-final";
-
 /** An invocation ID contains a weak hash of its request ID, so one request ID must reveal nothing about another. */
 export function newRequestId(): string {
   return randomUUID();

@@ -29,7 +29,7 @@ import { andThen, catchErrors, type MaybePromise } from "../bodies/body-processo
 import { costOfCheck, digestRequest, type PreparedInput } from "../bodies/call-input.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { refuseIfPaused } from "../engine/limit-rule-changes.ts";
-import { FINAL_HEADER, type Forwarded, type HttpRequest, type HttpResponse } from "../http/exchange.ts";
+import type { Forwarded, HttpRequest, HttpResponse } from "../http/exchange.ts";
 import { readBody, releaseBody } from "../http/request-body.ts";
 import { splitTarget } from "../http/request-path.ts";
 import { sendError, sendJson } from "../http/response.ts";
@@ -296,7 +296,7 @@ function respondToRepeated(
   const earlier = findEarlierAttempt(context.engine, forwarded, record);
   if (earlier === undefined) return false;
   if (earlier === "unknown")
-    sendError(res, unknownOutcome(), "ingress", context.onDefect, [FINAL_HEADER, "true"]);
+    sendError(res, unknownOutcome(), "ingress", context.onDefect, [IngressHeader.final, "true"]);
   else join(context, res, address, record, earlier);
   return true;
 }

@@ -521,6 +521,7 @@ describe("the ingress", () => {
     const call = await fetch(`${other.url}/Greeter/echo`, { method: "POST", headers });
     assert.equal(call.status, 200);
     assert.match(call.headers.get("access-control-expose-headers") ?? "", /x-restate-id/);
+    assert.match(call.headers.get("access-control-expose-headers") ?? "", /x-holdfast-final/);
     const evil = await fetch(`${other.url}/Greeter/echo`, {
       method: "POST",
       headers: { origin: "http://evil.example" },

@@ -22,6 +22,7 @@ import { WaitingRequests } from "./waiting.ts";
 const EXPOSED_HEADERS = [
   IngressHeader.invocationId,
   IngressHeader.errorSource,
+  IngressHeader.final,
   IngressHeader.idempotencyExpires,
   "retry-after",
 ].join(", ");

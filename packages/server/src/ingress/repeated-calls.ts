@@ -67,7 +67,9 @@ function findMoved(
 export function unknownOutcome(): HoldfastError {
   const message =
     "The response to this request was lost, and the server cannot determine whether the call ran";
-  return new HoldfastError("outcome-unknown", {}, { message });
+  const hint =
+    "Check whether the call took effect before you retry. A retry can run the call again, even with an idempotency key.";
+  return new HoldfastError("outcome-unknown", {}, { message, hint });
 }
 
 /** An invocation with a key can belong to another request. The state machine then reports a conflict, or reuses a free key. */

@@ -78,9 +78,10 @@ for (const [name, options, path, headers] of [
     await servers[1].engine.propose({ kind: "expire", ids: [id], budget: true });
     await removed();
     reconnect();
-    const { error, message } = await response;
+    const { error, message, hint } = await response;
     assert.deepEqual([error, runs], ["outcome-unknown", ["once"]]);
     assert.match(message, /cannot determine whether the call ran/);
+    assert.match(hint, /even with an idempotency key/);
   });
 
 it("does not run an old call again after the disk budget has removed it", async (t) => {
