@@ -132,3 +132,14 @@ test("a server is rejected if its layout differs from that of the log", { skip }
   await (await start("one-part", "whole", { "partitions.count": 1 })).stop();
   await refuses(start("d", "whole"), /has 1 partition, but the settings specify 2/);
 });
+
+test(
+  "a server with an empty directory does not recreate the missing log of a partition",
+  { skip },
+  async () => {
+    await (await start("complete", "partial")).stop();
+    postgres.query("DROP SCHEMA partial_p1 CASCADE");
+    for (const name of ["empty", "empty", "complete"])
+      await refuses(start(name, "partial"), /The shared log of partition 1 is missing/);
+  },
+);

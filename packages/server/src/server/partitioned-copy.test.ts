@@ -105,3 +105,17 @@ it("moves no log unless all can be loaded, and uses the replicas of a stopped se
   await copyToDirectory(options(server));
   assert.deepEqual(await increment(t, server), [2, 2]);
 });
+
+it("rejects a shared log in which the log of a partition is missing or was swapped", async (t) => {
+  const { folder, source, logs, options, lead } = await prepare(t);
+  await copyToShared(options(source));
+  await lead();
+  const [first, second] = logs;
+  for (const replacement of [new EntryMemory(), first]) {
+    logs[1] = replacement;
+    await assert.rejects(copyToDirectory(options(folder.file("back"))), /log of partition 1 is missing/);
+  }
+  logs[1] = second;
+  await copyToDirectory(options(folder.file("back")));
+  assert.deepEqual(await increment(t, folder.file("back")), [2, 2]);
+});

@@ -30,7 +30,7 @@ import {
   type CopyOptions,
 } from "./log-copy.ts";
 import { openEntries, reporting } from "./shared-log-system.ts";
-import { COPIED, SHARED_GENERATION } from "./shared-partitions.ts";
+import { COPIED, requirePartitionLogs, SHARED_GENERATION } from "./shared-partitions.ts";
 
 export type { Copied, CopyOptions };
 
@@ -60,6 +60,7 @@ export async function copyToShared(options: CopyOptions): Promise<Copied> {
     requireNotMoved(directory);
     const copyId = await claimAddress(base, directory, layout);
     for (const place of places) copies.push(await copyLogToShared({ ...options, ...place, copyId }));
+    await requirePartitionLogs(base, options, layout.count);
     const key = identityKeyPath(directory);
     if (existsSync(key)) await base.agree("identity.pem", readFileSync(key));
   }
@@ -101,6 +102,7 @@ export async function copyToDirectory(options: CopyOptions): Promise<Copied> {
       "The copy into this shared log is incomplete",
       "Use the directory from which it was copied.",
     );
+  await requirePartitionLogs(base, options, marker.layout.count);
   new NodeDisk().makeDirectory(options.directory);
   opened.adopt(await lockDirectory(options.directory), (lock) => lock.release());
   return await copyPartitions(options, base, marker);

@@ -20,6 +20,7 @@ const PATIENCE_MS = 10_000;
 const RETRY_MS = 500;
 /** The name of the agreed value that `log copy` sets when all partitions have arrived. */
 export const COPIED = "is copied";
+const SECRET = "secret of the servers";
 /** The generation of the directories that hold copies of shared logs. New local logs start at 1. */
 export const SHARED_GENERATION = 0;
 
@@ -65,10 +66,35 @@ export async function agreeOnSecret(
   entries: EntryStore,
   directory: string,
 ): Promise<{ readonly secret: Uint8Array; readonly logId: string }> {
-  const secret = await reached(entries.agree("secret of the servers", randomBytes(32)));
-  const logId = hash("sha256", secret).slice(0, 16);
+  const secret = await reached(entries.agree(SECRET, randomBytes(32)));
+  const logId = idOf(secret);
   requireCopyOf(logId, directory);
   return { secret, logId };
+}
+
+function idOf(secret: Uint8Array): string {
+  return hash("sha256", secret).slice(0, 16);
+}
+
+/**
+ * Records the ID of each partition's log in `base` before the partition is first used, and rejects any other log afterward.
+ * A missing log would otherwise be created again, and its partition would serve empty state.
+ */
+export async function requirePartitionLogs(
+  base: EntryStore,
+  { url, open = openEntries }: { readonly url: string; readonly open?: typeof openEntries },
+  count: number,
+): Promise<void> {
+  for (let partition = 0; partition < count; partition++) {
+    await using opened = new AsyncDisposableStack();
+    const entries = opened.adopt(reporting(await open(url, partition)), (each) => each.close());
+    const id = Buffer.from(idOf(await entries.agree(SECRET, randomBytes(32))));
+    if (!id.equals(await base.agree(`log of partition ${partition}`, id)))
+      throw invalid(
+        `The shared log of partition ${partition} is missing, or belongs to another installation`,
+        `Its name in the backend contains _p${partition}. Restore it together with the logs of all other partitions, or restore a Holdfast backup.`,
+      );
+  }
 }
 
 /** Prepares a server that has one partition. */
@@ -104,6 +130,7 @@ export async function joinPartitioned(
         "Wait for holdfast log copy, or repeat it.",
       );
     const { secret } = await agreeOnSecret(entries, data);
+    await requirePartitionLogs(entries, { url: values["log.url"] }, count);
     await agreeOnIdentity(entries, data);
     return { layout, secret };
   });
