@@ -107,7 +107,7 @@ export function requireLayoutFile(directory: string): void {
     readdirSync(join(directory, name)).some((each) => existsSync(join(directory, name, each, STORE_FILE)));
   if (!generationsIn(directory).some(hasData)) return;
   throw new DirectoryObstructedError(
-    `${path} is missing, but the directory contains partitions. Put the file back, or restore a backup`,
+    `${path} is missing, but the directory contains partitions. If holdfast log copy was interrupted, repeat it. Otherwise, put the file back or restore a backup`,
   );
 }
 

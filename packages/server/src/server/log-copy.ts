@@ -57,6 +57,8 @@ type LogCopyOptions = CopyOptions & {
   readonly placement?: Placement;
   /** Identifies a copy into a shared log across its attempts. */
   readonly copyId?: string;
+  /** The directory on which the server is to be started. The `moved` entry names it. */
+  readonly destination?: string;
   /** Called when the data has been loaded. The log is moved only if the result resolves. */
   readonly beforeMove?: () => Promise<void>;
 };
@@ -122,6 +124,7 @@ export async function copyLogToDirectory({
   url,
   onNotice,
   placement,
+  destination = directory,
   beforeMove,
   force = false,
   open = openEntries,
@@ -137,7 +140,7 @@ export async function copyLogToDirectory({
   // A second copy would repeat the work that was in flight. The path alone could be that of another machine.
   const claim = join(directory, CLAIM_FILE);
   const isResumed =
-    log.end.writer === directory && existsSync(claim) && readFileSync(claim, "utf8") === String(log.tail());
+    log.end.writer === destination && existsSync(claim) && readFileSync(claim, "utf8") === String(log.tail());
   const requireUnmoved = (): void => {
     if (hasMoved(log) && !isResumed && !force)
       throw new LogMovedError(`The log has moved to ${log.end.writer}`);
@@ -159,7 +162,7 @@ export async function copyLogToDirectory({
       throw new Error("The servers are writing faster than the copy can read: retry when the load is lower");
     if (hasMoved(log) || !(await log.lead())) continue;
     writeFileSync(claim, String(log.tail() + 1), { mode: FILE_MODE, flush: true });
-    await log.move(directory);
+    await log.move(destination);
   }
   engine.follow({ position: log.tail(), payload: new Uint8Array(0) });
   await engine.checkpoint();

@@ -103,6 +103,7 @@ it("moves no log unless all can be loaded, and uses the replicas of a stopped se
     ["begin", "begin"],
   );
   await copyToDirectory(options(server));
+  for (const { end } of await openLogs()) assert.deepEqual([end.kind, end.writer], ["moved", server]);
   assert.deepEqual(await increment(t, server), [2, 2]);
 });
 

@@ -146,7 +146,13 @@ async function copyPartitions(
   const results = await Promise.allSettled(
     remaining.map(([partition, path]) => {
       const placement = { ...layout, partition };
-      const copying = copyLogToDirectory({ ...options, directory: path, placement, beforeMove });
+      const copying = copyLogToDirectory({
+        ...options,
+        directory: path,
+        destination: directory,
+        placement,
+        beforeMove,
+      });
       copying.catch(loaded.reject);
       return copying;
     }),
