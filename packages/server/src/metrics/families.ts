@@ -20,7 +20,7 @@ const cluster = {
   holdfast_cluster_leading: {
     kind: "gauge",
     meaning: "1 on the leader, 0 on a follower",
-    advice: "The sum over all servers is 1. It is briefly 0 during a failover",
+    advice: "The sum over all servers is 1 for each partition. It is briefly 0 during a failover",
   },
   holdfast_cluster_epoch: {
     kind: "gauge",
