@@ -29,7 +29,7 @@ import { andThen, catchErrors, type MaybePromise } from "../bodies/body-processo
 import { costOfCheck, digestRequest, type PreparedInput } from "../bodies/call-input.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { refuseIfPaused } from "../engine/limit-rule-changes.ts";
-import type { Forwarded, HttpRequest, HttpResponse } from "../http/exchange.ts";
+import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
 import { readBody, releaseBody } from "../http/request-body.ts";
 import { splitTarget } from "../http/request-path.ts";
 import { sendError, sendJson } from "../http/response.ts";
@@ -46,7 +46,7 @@ import {
 import type { IngressSettings } from "./ingress-settings.ts";
 import { refusalOf, sendResult } from "./outcome.ts";
 import { forwardCall } from "./partition-routing.ts";
-import { findEarlierAttempt, unknownOutcome } from "./repeated-calls.ts";
+import { findEarlierAttempt, repetitionOf, unknownOutcome, type Repetition } from "./repeated-calls.ts";
 import { checkRule, outputTypeOf, type OutputType } from "./restate-rules.ts";
 import { flowOfRequest, requireQueueing } from "./scopes.ts";
 import type { StreamReaders } from "./stream-readers.ts";
@@ -92,6 +92,8 @@ export function handleCall(
     ? undefined
     : idempotencyKeyOf(req, address, settings.idempotencyKeyBytesMax);
   const startAt = query === "" ? 0 : startOf(query, mode, engine.now());
+  // Compute this before routing, so that a rule change that keeps the request in this partition also counts in `propose`.
+  const repetition = repetitionOf(engine, req);
   if (!isDelivery && forwardCall({ context, req, res }, address, { idempotencyKey })) return;
   if (mode === "call") context.waiting.requirePlace();
   const refuse = (error: unknown): void => {
@@ -99,8 +101,8 @@ export function handleCall(
   };
   const limit = { bytesMax: settings.bodyBytesMax, name: "ingress.bodyBytesMax", budget: settings.budget };
   const propose = (record: InvokeRecord): void => {
-    const isRepeated = req.forwarded?.isRepeated === true;
-    if (isRepeated && respondToRepeated(context, req.forwarded, res, address, record)) return;
+    const isRepeated = repetition !== undefined;
+    if (isRepeated && respondToRepeated(context, repetition, res, address, record)) return;
     refuseIfPaused(engine.tables, record);
     if (mode === "call")
       call(context, res, record, {
@@ -288,12 +290,12 @@ function send(context: IngressContext, res: HttpResponse, record: InvokeRecord):
 /** Returns false if the record must be proposed. */
 function respondToRepeated(
   context: IngressContext,
-  forwarded: Forwarded,
+  repetition: Repetition,
   res: HttpResponse,
   address: CallAddress,
   record: InvokeRecord,
 ): boolean {
-  const earlier = findEarlierAttempt(context.engine, forwarded, record);
+  const earlier = findEarlierAttempt(context.engine, repetition, record);
   if (earlier === undefined) return false;
   if (earlier === "unknown")
     sendError(res, unknownOutcome(), "ingress", context.onDefect, [IngressHeader.final, "true"]);

@@ -8,7 +8,7 @@ import { newRequestId, type Forwarded, type HttpRequest, type HttpResponse } fro
 import { sendError } from "../http/response.ts";
 import type { CallAddress } from "./addressing.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
-import { mayHaveMoved } from "./repeated-calls.ts";
+import { earliestAttemptAt, mayHaveMoved } from "./repeated-calls.ts";
 
 type Exchange = {
   readonly context: {
@@ -55,10 +55,8 @@ export function forwardCall(
   const requestId = forwarded?.requestId ?? (isSpread ? availableRequestId(context) : undefined);
   const owner = tables.partitions.remoteOwnerAt(isSpread ? requestId : place);
   if (owner === undefined) return false;
-  if (
-    forwarded === undefined ||
-    !mayHaveMoved(context.engine, forwarded, { service, key, scope, idempotencyKey })
-  )
+  const call = { service, key, scope, idempotencyKey };
+  if (forwarded === undefined || !mayHaveMoved(tables, earliestAttemptAt(context.engine, forwarded), call))
     return forwardTo(exchange, owner, { requestId, delivery });
   // An earlier attempt may have run in another partition than `owner`, so this partition responds.
   if (forwarded.isRepeated) return false;

@@ -15,7 +15,7 @@ import {
 import { HoldfastError, MINUTE } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
-import type { Forwarded } from "../http/exchange.ts";
+import type { Forwarded, HttpRequest } from "../http/exchange.ts";
 
 type InvokeRecord = Extract<RecordBody, { readonly kind: "invoke" }>;
 
@@ -24,29 +24,42 @@ const MARGIN_MS = MINUTE;
 /** The disk budget can remove an invocation without a key early, so its retention period counts only up to this value. */
 const RETENTION_MS_MAX = 5 * MINUTE;
 
+/** Returns the earliest time at which an attempt of the request may have been accepted. Call this when the request arrives. */
+export function earliestAttemptAt(engine: EngineAccess, { ageMs = 0 }: Forwarded): number {
+  return engine.now() - ageMs - MARGIN_MS;
+}
+
+/** `since` is the result of `earliestAttemptAt`. */
+export type Repetition = { readonly requestId: string; readonly since: number };
+
+/** Returns undefined if the request is not repeated. */
+export function repetitionOf(engine: EngineAccess, { forwarded }: HttpRequest): Repetition | undefined {
+  if (forwarded?.isRepeated !== true) return undefined;
+  return { requestId: forwarded.requestId, since: earliestAttemptAt(engine, forwarded) };
+}
+
 /**
  * Returns the invocation that an earlier attempt of the request created. Returns undefined if it is safe to propose the
  * record, and "unknown" if an earlier attempt may have run without leaving an invocation that can be found.
  */
 export function findEarlierAttempt(
   engine: EngineAccess,
-  forwarded: Forwarded,
+  { requestId, since }: Repetition,
   record: InvokeRecord,
 ): Readonly<Invocation> | "unknown" | undefined {
   const { tables } = engine;
   const row = tables.invocations.get(record.id);
   if (row !== undefined) return canJoin(tables, row, record) ? row : undefined;
-  const { ageMs = 0, requestId } = forwarded;
-  if (mayHaveMoved(engine, forwarded, { ...record.target, idempotencyKey: record.idempotencyKey }))
+  if (mayHaveMoved(tables, since, { ...record.target, idempotencyKey: record.idempotencyKey }))
     return findMoved(engine, requestId, record) ?? "unknown";
   if (record.target.kind === "run" && runOf(tables, record.target) !== undefined) return undefined;
-  return ageMs + MARGIN_MS < retentionOf(tables, record) ? undefined : "unknown";
+  return engine.now() - since < retentionOf(tables, record) ? undefined : "unknown";
 }
 
 /** Returns true if a rule that determines the call's partition and ID may have changed since the request was first sent. */
-export function mayHaveMoved(engine: EngineAccess, { ageMs = 0 }: Forwarded, call: PlacedCall): boolean {
-  const { placement, regroupedAt } = engine.tables.partitions;
-  if (regroupedAt === undefined || regroupedAt < engine.now() - ageMs - MARGIN_MS) return false;
+export function mayHaveMoved(tables: Tables, since: number, call: PlacedCall): boolean {
+  const { placement, regroupedAt } = tables.partitions;
+  if (regroupedAt === undefined || regroupedAt < since) return false;
   return placeOf(placement, call) === undefined;
 }
 

@@ -236,3 +236,27 @@ it("does not forward a call onward under a rule that is not durable", async (t) 
   assert.equal((await context.post("plain/run", "never")).error, "disk-full");
   assert.ok(!context.runs.includes("never"));
 });
+
+it("does not run a repeated send again if a rule change leaves the margin while its body is validated", async (t) => {
+  const { servers, peers, post, runs } = await setUp(t);
+  await changeRules(servers[0].engine, [{ ...SINGLETON, pattern: "handler:keyed/run" }]);
+  // The send travels from the entry partition through partition 0 to partition 1.
+  const [relay, owner, entry] = servers.map(({ engine }) => engine);
+  t.mock.method(entry.tables.partitions, "remoteOwnerAt", () => 0);
+  t.mock.method(relay.tables.partitions, "remoteOwnerAt", () => 1);
+  t.mock.method(owner.tables.partitions, "remoteOwnerAt", () => undefined);
+  const submit = owner.submit.bind(owner);
+  t.mock.method(owner, "submit", (record, ...rest) => {
+    submit(record, ...rest);
+    if (record.kind === "invoke") peers[ENTRY].watchOf(0).interrupt();
+  });
+  const now = relay.now.bind(relay);
+  const validate = relay.bodies.runOrReject.bind(relay.bodies);
+  t.mock.method(relay.bodies, "runOrReject", (...task) => {
+    t.mock.method(relay, "now", () => now() + 61_000);
+    return validate(...task);
+  });
+  assert.equal((await post("plain/run/send", "once")).error, "outcome-unknown");
+  await until(() => runs.length > 0);
+  assert.deepEqual(runs, ["once"]);
+});
