@@ -49,10 +49,15 @@ export function findEarlierAttempt(
 ): Readonly<Invocation> | "unknown" | undefined {
   const { tables } = engine;
   const row = tables.invocations.get(record.id);
-  if (row !== undefined) return canJoin(tables, row, record) ? row : undefined;
+  if (row !== undefined && record.idempotencyKey === undefined && record.target.kind !== "run") return row;
+  // An invocation with a key can belong to another request. The state machine then reports a conflict, or reuses a free key.
+  const holder = row ?? (record.target.kind === "run" ? runOf(tables, record.target) : undefined);
+  // If an earlier attempt was cancelled or superseded before it started, reusing its key would undo that.
+  if (holder?.status === "completed" && !hasBegun(tables, holder))
+    return holder.attempt === 0 && holder.completedAt >= since ? "unknown" : undefined;
+  if (holder !== undefined) return row?.inputHash === record.inputHash ? row : undefined;
   if (mayHaveMoved(tables, since, { ...record.target, idempotencyKey: record.idempotencyKey }))
     return findMoved(engine, requestId, record) ?? "unknown";
-  if (record.target.kind === "run" && runOf(tables, record.target) !== undefined) return undefined;
   return engine.now() - since < retentionOf(tables, record) ? undefined : "unknown";
 }
 
@@ -83,12 +88,6 @@ export function unknownOutcome(): HoldfastError {
   const hint =
     "Check whether the call took effect before you retry. A retry can run the call again, even with an idempotency key.";
   return new HoldfastError("outcome-unknown", {}, { message, hint });
-}
-
-/** An invocation with a key can belong to another request. The state machine then reports a conflict, or reuses a free key. */
-function canJoin(tables: Tables, row: Readonly<Invocation>, record: InvokeRecord): boolean {
-  if (record.idempotencyKey === undefined && record.target.kind !== "run") return true;
-  return row.inputHash === record.inputHash && (row.status !== "completed" || hasBegun(tables, row));
 }
 
 /** Returns the minimum time for which the call's invocation is retained after it completes. */

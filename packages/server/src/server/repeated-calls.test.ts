@@ -260,3 +260,60 @@ it("does not run a repeated send again if a rule change leaves the margin while 
   await until(() => runs.length > 0);
   assert.deepEqual(runs, ["once"]);
 });
+
+it("does not let a repeated send with an idempotency key supersede the call that superseded it", async (t) => {
+  const { post, loseResponse, key, servers } = await setUp(t);
+  const send = (input: string, partition: number) => {
+    const headers = { "x-holdfast-queue": "debounce=1h", "idempotency-key": input };
+    return post(`keyed/${key}/run/send`, input, headers, partition);
+  };
+  const lost = loseResponse();
+  const older = send("older", ENTRY);
+  const { id, reconnect } = await lost;
+  const newer = await send("newer", 1);
+  reconnect();
+  const { error } = await older;
+  const statuses = [id, newer.invocationId].map(
+    (each) => servers[1].engine.tables.invocations.get(each).status,
+  );
+  assert.deepEqual([statuses, error], [["completed", "scheduled"], "outcome-unknown"]);
+});
+
+for (const [name, path, headers] of [
+  ["send with an idempotency key", "keyed/KEY/run/send?delay=1h", { "idempotency-key": "a" }],
+  ["workflow", "flow/KEY/run/send?delay=1h"],
+] as const) {
+  const cancel = async (adminUrl: string, id: string) => {
+    const response = await fetch(`${adminUrl}/invocations/${id}/cancel`, { method: "PATCH" });
+    assert.ok(response.ok, await response.text());
+  };
+
+  it(`does not schedule a repeated ${name} again after it was cancelled`, async (t) => {
+    const { post, loseResponse, key, servers, adminUrl } = await setUp(t);
+    const lost = loseResponse();
+    const response = post(path.replace("KEY", key), "never", headers);
+    const { id, completed, reconnect } = await lost;
+    await cancel(adminUrl, id);
+    await completed();
+    reconnect();
+    const { error } = await response;
+    const { status } = servers[1].engine.tables.invocations.get(id);
+    assert.deepEqual([status, error], ["completed", "outcome-unknown"]);
+  });
+
+  it(`accepts a repeated ${name} whose key became free long before its first attempt`, async (t) => {
+    const { post, key, servers, peers, adminUrl } = await setUp(t);
+    const { engine } = servers[1];
+    const send = () => post(path.replace("KEY", key), "again", headers);
+    await cancel(adminUrl, (await send()).invocationId);
+    const now = engine.now.bind(engine);
+    t.mock.method(engine, "now", () => now() + 600_000);
+    const submit = engine.submit.bind(engine);
+    const { mock } = t.mock.method(engine, "submit", (record, ...rest) => {
+      if (record.kind !== "invoke") return submit(record, ...rest);
+      mock.restore();
+      peers[ENTRY].watchOf(1).interrupt();
+    });
+    assert.equal((await send()).status, "Accepted");
+  });
+}
