@@ -46,7 +46,7 @@ import {
 import type { IngressSettings } from "./ingress-settings.ts";
 import { refusalOf, sendResult } from "./outcome.ts";
 import { forwardCall } from "./partition-routing.ts";
-import { findEarlierAttempt, repetitionOf, unknownOutcome, type Repetition } from "./repeated-calls.ts";
+import { findEarlierAttempt, repetitionOf, sendUnknownOutcome, type Repetition } from "./repeated-calls.ts";
 import { checkRule, outputTypeOf, type OutputType } from "./restate-rules.ts";
 import { flowOfRequest, requireQueueing } from "./scopes.ts";
 import type { StreamReaders } from "./stream-readers.ts";
@@ -297,8 +297,7 @@ function respondToRepeated(
 ): boolean {
   const earlier = findEarlierAttempt(context.engine, repetition, record);
   if (earlier === undefined) return false;
-  if (earlier === "unknown")
-    sendError(res, unknownOutcome(), "ingress", context.onDefect, [IngressHeader.final, "true"]);
+  if (earlier === "unknown") sendUnknownOutcome(res, context.onDefect);
   else join(context, res, address, record, earlier);
   return true;
 }

@@ -13,6 +13,7 @@ import { requireBackend } from "./backends.ts";
 import type { IngressContext } from "./call.ts";
 import { forwardTo } from "./partition-routing.ts";
 import { readQuery } from "./query-parameters.ts";
+import { mayHaveExpiredEvents, repetitionOf, sendUnknownOutcome } from "./repeated-calls.ts";
 
 /** The content type of a payload that only the handlers' codec can read. */
 const BYTES = "application/octet-stream";
@@ -27,6 +28,9 @@ export function handleEvents(
   requireBackend(context, "send events");
   const { engine, settings } = context;
   if (!engine.tables.partitions.isCoordinator && forwardTo({ context, req, res }, COORDINATOR)) return;
+  const repetition = repetitionOf(engine, req);
+  if (repetition !== undefined && mayHaveExpiredEvents(engine, repetition))
+    return sendUnknownOutcome(res, context.onDefect);
   const { bodyBytesMax, budget, jsonDepthMax: depthMax } = settings;
   const contentType = req.headers["content-type"];
   const refuse = (error: unknown): void => sendError(res, error, "ingress", context.onDefect);

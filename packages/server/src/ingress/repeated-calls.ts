@@ -1,5 +1,5 @@
 /**
- * Prevents a forwarded call from running twice when it is repeated because its response was lost. See
+ * Prevents a forwarded request from taking effect twice when it is repeated because its response was lost. See
  * docs/internals/decisions/shared-log.md#repeated-requests.
  */
 
@@ -12,10 +12,11 @@ import {
   type RecordBody,
   type Tables,
 } from "@holdfast/engine";
-import { HoldfastError, MINUTE } from "@holdfast/protocol";
+import { HoldfastError, IngressHeader, MINUTE } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
-import type { Forwarded, HttpRequest } from "../http/exchange.ts";
+import type { Forwarded, HttpRequest, HttpResponse } from "../http/exchange.ts";
+import { sendError } from "../http/response.ts";
 
 type InvokeRecord = Extract<RecordBody, { readonly kind: "invoke" }>;
 
@@ -82,12 +83,20 @@ function findMoved(
   );
 }
 
-export function unknownOutcome(): HoldfastError {
+/** Returns true if an earlier attempt may have sent events whose IDs have expired. */
+export function mayHaveExpiredEvents(engine: EngineAccess, { since }: Repetition): boolean {
+  const { eventRetentionMs = Infinity } = engine.tables.settings;
+  return engine.now() - since >= eventRetentionMs;
+}
+
+/** Responds with an `outcome-unknown` error that forwarding servers and clients do not retry. */
+export function sendUnknownOutcome(res: HttpResponse, onDefect: (error: unknown) => void): void {
   const message =
-    "The response to this request was lost, and the server cannot determine whether the call ran";
+    "The response to this request was lost, and the server cannot determine whether the request took effect";
   const hint =
-    "Check whether the call took effect before you retry. A retry can run the call again, even with an idempotency key.";
-  return new HoldfastError("outcome-unknown", {}, { message, hint });
+    "Check whether the request took effect before you retry. A retry can repeat the effect, even with an idempotency key.";
+  const error = new HoldfastError("outcome-unknown", {}, { message, hint });
+  sendError(res, error, "ingress", onDefect, [IngressHeader.final, "true"]);
 }
 
 /** Returns the minimum time for which the call's invocation is retained after it completes. */

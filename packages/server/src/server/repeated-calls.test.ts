@@ -12,14 +12,14 @@ import { servePartitions } from "./testing/partitions.ts";
 /** The partition that receives the requests. */
 const ENTRY = 2;
 
-async function setUp(t, options = {}) {
+async function setUp(t, options = {}, settings = {}) {
   const runs: unknown[] = [];
   const run = async (_ctx, input: unknown) => (runs.push(input), input);
-  const served = await servePartitions(t, [
-    service("plain", options, { run }),
-    object("keyed", options, { run }),
-    workflow("flow", options, run),
-  ]);
+  const served = await servePartitions(
+    t,
+    [service("plain", options, { run }), object("keyed", options, { run }), workflow("flow", options, run)],
+    settings,
+  );
   const { servers, peers, ingressUrls } = served;
   const post = async (path: string, input: unknown, headers = {}, partition = ENTRY) => {
     const response = await fetch(`${ingressUrls[partition]}/${path}`, {
@@ -80,7 +80,7 @@ for (const [name, options, path, headers] of [
     reconnect();
     const { error, message, hint } = await response;
     assert.deepEqual([error, runs], ["outcome-unknown", ["once"]]);
-    assert.match(message, /cannot determine whether the call ran/);
+    assert.match(message, /cannot determine whether the request took effect/);
     assert.match(hint, /even with an idempotency key/);
   });
 
@@ -317,3 +317,44 @@ for (const [name, path, headers] of [
     assert.equal((await send()).status, "Accepted");
   });
 }
+
+/** Disconnects the entry partition from `owner` once it has accepted a record of this kind. Resolves to a function that reconnects. */
+function loseResponseTo(t, { servers, peers }, owner: number, kind: string) {
+  const { promise, resolve } = Promise.withResolvers();
+  const { engine } = servers[owner];
+  const mocks = ["submit", "propose"].map((method) => {
+    const original = engine[method].bind(engine);
+    return t.mock.method(engine, method, (record, ...rest) => {
+      if (record.kind !== kind) return original(record, ...rest);
+      for (const { mock } of mocks) mock.restore();
+      const watch = peers[ENTRY].watchOf(owner);
+      const { node, epoch } = watch.lead;
+      watch.interrupt();
+      watch.update({ leader: undefined, epoch });
+      resolve(() => watch.update({ leader: node, epoch }));
+      return original(record, ...rest);
+    });
+  });
+  return promise;
+}
+
+for (const [name, path, body] of [
+  ["event", "restate/events/paid", 1],
+  ["list of events", "restate/events", { events: [{ name: "paid", payload: 1 }] }],
+] as const)
+  for (const [retention, expected] of [
+    ["1s", "outcome-unknown"],
+    ["1h", "PreviouslyAccepted"],
+  ])
+    it(`responds with ${expected} to a repeated ${name} if events are retained for ${retention}`, async (t) => {
+      const context = await setUp(t, {}, { "retention.events": retention });
+      const { events } = context.servers[0].engine.tables;
+      const lost = loseResponseTo(t, context, 0, "emit-event");
+      const response = context.post(path, body);
+      const reconnect = await lost;
+      const { position } = events.log;
+      if (retention === "1s") await until(() => events.ids.scan("", "\uffff", 1).length === 0);
+      reconnect();
+      const { error, results, status } = await response;
+      assert.deepEqual([error ?? results?.[0].status ?? status, events.log.position], [expected, position]);
+    });
