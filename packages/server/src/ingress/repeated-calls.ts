@@ -5,6 +5,7 @@
 
 import {
   hasBegun,
+  objectKeyOf,
   placeOf,
   runOf,
   type Invocation,
@@ -17,6 +18,7 @@ import { HoldfastError, IngressHeader, MINUTE } from "@holdfast/protocol";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import type { Forwarded, HttpRequest, HttpResponse } from "../http/exchange.ts";
 import { sendError } from "../http/response.ts";
+import { requireRun, type PromiseAddress } from "./promises.ts";
 
 type InvokeRecord = Extract<RecordBody, { readonly kind: "invoke" }>;
 
@@ -87,6 +89,25 @@ function findMoved(
 export function mayHaveExpiredEvents(engine: EngineAccess, { since }: Repetition): boolean {
   const { eventRetentionMs = Infinity } = engine.tables.settings;
   return engine.now() - since >= eventRetentionMs;
+}
+
+/**
+ * Returns true if an earlier attempt may have settled the promise for a run that has since been removed. Settling the promise
+ * again would pass the result to the next run with that key.
+ */
+export function mayHaveExpiredPromise(
+  engine: EngineAccess,
+  { since }: Repetition,
+  promise: PromiseAddress,
+): boolean {
+  const { tables } = engine;
+  if (tables.objects.get(objectKeyOf(promise))?.promises.get(promise.name)?.result !== undefined)
+    return false;
+  if ((runOf(tables, promise)?.createdAt ?? Infinity) < since) return false;
+  const row = tables.service(promise.service);
+  if (row === undefined) return false;
+  const settings = tables.handlerSettings(row.deployment, promise.service, requireRun(row).name);
+  return engine.now() - since >= settings.workflowRetentionMs;
 }
 
 /** Responds with an `outcome-unknown` error that forwarding servers and clients do not retry. */

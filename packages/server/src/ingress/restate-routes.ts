@@ -15,6 +15,7 @@ import { handleCall, hidesPrivate, type IngressContext } from "./call.ts";
 import { handleEvents } from "./event-routes.ts";
 import { forwardById, forwardByKey } from "./partition-routing.ts";
 import { peekPromise, requirePromise, settlePromise, type PromiseContext, type Verb } from "./promises.ts";
+import { mayHaveExpiredPromise, repetitionOf, sendUnknownOutcome } from "./repeated-calls.ts";
 import { requireFlow } from "./scopes.ts";
 import { handleStream } from "./stream-routes.ts";
 import {
@@ -212,6 +213,9 @@ function handlePromise(exchange: Exchange, path: readonly string[]): void {
   const settling = requireVerb(verb, path);
   requireMethod(req, "POST");
   const certain = requirePromise(context, address, access);
+  const repetition = repetitionOf(context.engine, req);
+  if (repetition !== undefined && mayHaveExpiredPromise(context.engine, repetition, address))
+    return sendUnknownOutcome(res, context.onDefect);
   withBody(exchange, (body) => settlePromise(context, req, res, { address, certain, verb: settling }, body));
 }
 

@@ -4,6 +4,7 @@ import { it } from "node:test";
 import { HoldfastError } from "@holdfast/protocol";
 import { object, service, workflow } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
+import { z } from "zod";
 
 import { systemClock } from "../base/clock.ts";
 import { changeRules } from "../engine/limit-rule-changes.ts";
@@ -17,7 +18,11 @@ async function setUp(t, options = {}, settings = {}) {
   const run = async (_ctx, input: unknown) => (runs.push(input), input);
   const served = await servePartitions(
     t,
-    [service("plain", options, { run }), object("keyed", options, { run }), workflow("flow", options, run)],
+    [
+      service("plain", options, { run }),
+      object("keyed", options, { run }),
+      workflow("flow", { ...options, promises: { approval: z.string() } }, run),
+    ],
     settings,
   );
   const { servers, peers, ingressUrls } = served;
@@ -358,3 +363,30 @@ for (const [name, path, body] of [
       const { error, results, status } = await response;
       assert.deepEqual([error ?? results?.[0].status ?? status, events.log.position], [expected, position]);
     });
+
+for (const [options, expected] of [
+  [{ workflowRetention: 0 }, "outcome-unknown"],
+  [{}, undefined],
+] as const)
+  it(`does not resolve a promise again after a run ${expected === undefined ? "with" : "without"} retention has completed`, async (t) => {
+    const context = await setUp(t, options);
+    const { post, key, ingressUrls } = context;
+    const path = `restate/promises/flow/${key}/approval`;
+    const peek = async () => await (await fetch(`${ingressUrls[1]}/${path}`)).json();
+    const lost = loseResponseTo(t, context, 1, "complete-promise");
+    const response = post(`${path}/resolve`, "yes");
+    const reconnect = await lost;
+    await post(`flow/${key}/run`, "first", {}, 1);
+    const before = await peek();
+    reconnect();
+    const { error } = await response;
+    assert.deepEqual([await peek(), error], [before, expected]);
+  });
+
+it("confirms a repeated resolution of a promise that is still stored, even without retention", async (t) => {
+  const context = await setUp(t, { workflowRetention: 0 });
+  const lost = loseResponseTo(t, context, 1, "complete-promise");
+  const response = context.post(`restate/promises/flow/${context.key}/approval/resolve`, "yes");
+  (await lost)();
+  assert.equal((await response).error, undefined);
+});
