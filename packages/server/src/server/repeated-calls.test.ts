@@ -323,7 +323,7 @@ for (const [name, path, headers] of [
   });
 }
 
-/** Disconnects the entry partition from `owner` once it has accepted a record of this kind. Resolves to a function that reconnects. */
+/** Disconnects the entry partition from `owner` when it accepts a record of this kind. Resolves to a reconnect function. */
 function loseResponseTo(t, { servers, peers }, owner: number, kind: string) {
   const { promise, resolve } = Promise.withResolvers();
   const { engine } = servers[owner];
