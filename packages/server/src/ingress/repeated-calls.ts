@@ -55,9 +55,10 @@ export function findEarlierAttempt(
   if (row !== undefined && record.idempotencyKey === undefined && record.target.kind !== "run") return row;
   // An invocation with a key can belong to another request. The state machine then reports a conflict, or reuses a free key.
   const holder = row ?? (record.target.kind === "run" ? runOf(tables, record.target) : undefined);
-  // If an earlier attempt was cancelled or superseded before it started, reusing its key would undo that.
+  // If an earlier attempt was cancelled or superseded before it started, reusing its key would undo that. An
+  // invocation that is older than the request proves that no earlier attempt created one.
   if (holder?.status === "completed" && !hasBegun(tables, holder))
-    return holder.attempt === 0 && holder.completedAt >= since ? "unknown" : undefined;
+    return holder.attempt === 0 && holder.createdAt >= since ? "unknown" : undefined;
   if (holder !== undefined) return row?.inputHash === record.inputHash ? row : undefined;
   if (mayHaveMoved(tables, since, { ...record.target, idempotencyKey: record.idempotencyKey }))
     return findMoved(engine, requestId, record) ?? "unknown";

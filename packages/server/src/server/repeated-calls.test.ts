@@ -321,6 +321,24 @@ for (const [name, path, headers] of [
     });
     assert.equal((await send()).status, "Accepted");
   });
+
+  it(`accepts a repeated ${name} that replaces an old invocation that was just cancelled`, async (t) => {
+    const { post, key, servers, peers, adminUrl } = await setUp(t);
+    const { engine } = servers[1];
+    const send = () => post(path.replace("KEY", key), "again", headers);
+    const { invocationId } = await send();
+    const now = systemClock.now.bind(systemClock);
+    t.mock.method(systemClock, "now", () => now() + 600_000);
+    await cancel(adminUrl, invocationId);
+    const submit = engine.submit.bind(engine);
+    const { mock } = t.mock.method(engine, "submit", (record, ...rest) => {
+      if (record.kind !== "invoke") return submit(record, ...rest);
+      mock.restore();
+      peers[ENTRY].watchOf(1).interrupt();
+    });
+    const { error, status } = await send();
+    assert.equal(error ?? status, "Accepted");
+  });
 }
 
 /** Disconnects the entry partition from `owner` when it accepts a record of this kind. Resolves to a reconnect function. */
