@@ -102,14 +102,17 @@ export function settlePromise(
     readonly address: PromiseAddress;
     readonly certain: CertainSchema | undefined;
     readonly verb: Verb;
+    /** Runs immediately before the record is proposed. Returns true if it has responded, and nothing must be proposed. */
+    readonly intercept?: () => boolean;
   },
   body: Uint8Array,
 ): MaybePromise<void> {
-  const { address, certain, verb } = promise;
+  const { address, certain, verb, intercept } = promise;
   const contentType = req.headers["content-type"];
   const what = { service: address.service, handler: address.name, promise: address.name };
   const check = { what, certain, contentType, depthMax: context.settings.jsonDepthMax };
   return andThen(readResult(context, verb, body, check), (result) => {
+    if (intercept?.() === true) return;
     const { engine, source, onDefect } = context;
     engine.submit({ kind: "complete-promise", ...address, result }, (outcome) => {
       if (!outcome.ok) {

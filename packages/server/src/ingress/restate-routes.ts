@@ -214,9 +214,13 @@ function handlePromise(exchange: Exchange, path: readonly string[]): void {
   requireMethod(req, "POST");
   const certain = requirePromise(context, address, access);
   const repetition = repetitionOf(context.engine, req);
-  if (repetition !== undefined && mayHaveExpiredPromise(context.engine, repetition, address))
-    return sendUnknownOutcome(res, context.onDefect);
-  withBody(exchange, (body) => settlePromise(context, req, res, { address, certain, verb: settling }, body));
+  const intercept = (): boolean => {
+    if (repetition === undefined || !mayHaveExpiredPromise(context.engine, repetition, address)) return false;
+    sendUnknownOutcome(res, context.onDefect);
+    return true;
+  };
+  const promise = { address, certain, verb: settling, intercept };
+  withBody(exchange, (body) => settlePromise(context, req, res, promise, body));
 }
 
 function handleHealth(context: IngressContext, res: HttpResponse): void {

@@ -408,3 +408,24 @@ it("confirms a repeated resolution of a promise that is still stored, even witho
   (await lost)();
   assert.equal((await response).error, undefined);
 });
+
+it("does not resolve a promise again if its run is removed while the body is validated", async (t) => {
+  const context = await setUp(t, { workflowRetention: 0 });
+  const { post, key, servers, ingressUrls } = context;
+  const path = `restate/promises/flow/${key}/approval`;
+  const peek = async () => await (await fetch(`${ingressUrls[1]}/${path}`)).json();
+  const unsettled = await peek();
+  const lost = loseResponseTo(t, context, 1, "complete-promise");
+  const response = post(`${path}/resolve`, "yes");
+  const reconnect = await lost;
+  const { bodies } = servers[1].engine;
+  const validate = bodies.runOrReject.bind(bodies);
+  const { mock } = t.mock.method(bodies, "runOrReject", (task, ...rest) => {
+    if (task !== "checkValue") return validate(task, ...rest);
+    mock.restore();
+    return post(`flow/${key}/run`, "first", {}, 1).then(() => validate(task, ...rest));
+  });
+  reconnect();
+  const { error } = await response;
+  assert.deepEqual([await peek(), error], [unsettled, "outcome-unknown"]);
+});
