@@ -50,7 +50,7 @@ export class Servers {
     try {
       const response = await this.#answerOf(url, request);
       if (others.length === 0 || !UNAVAILABLE.has(response.status)) return response;
-      // The call's key may have expired, so another server could run the call again.
+      // The request may have taken effect, and its key no longer prevents another server from repeating the effect.
       if (response.headers.has(IngressHeader.final)) return response;
       const problem = problemIn(await response.clone().text());
       // Do not fail over after a handler failure or a pause. A handler can fail with any status and error code, and a pause
