@@ -11,10 +11,10 @@ import { fileURLToPath } from "node:url";
 
 import { workflow } from "@holdfast/sdk";
 import { evenLayout } from "@holdfast/server/internals";
+import { createLayout } from "@holdfast/storage/data-directory";
 import { IS_UPDATING, TemporaryDirectory, until } from "@holdfast/testkit";
 import { z } from "zod";
 
-import { createLayout } from "../../../storage/src/partition-layout.ts";
 import { connectPartitions } from "../testing/partitions.ts";
 
 const FIXTURE = fileURLToPath(

@@ -100,17 +100,6 @@ export function handleCall(
     sendError(res, error, "ingress", context.onDefect);
   };
   const limit = { bytesMax: settings.bodyBytesMax, name: "ingress.bodyBytesMax", budget: settings.budget };
-  const propose = (record: InvokeRecord): void => {
-    const isRepeated = repetition !== undefined;
-    if (isRepeated && respondToRepeated(context, repetition, res, address, record)) return;
-    refuseIfPaused(engine.tables, record);
-    if (mode === "call")
-      call(context, res, record, {
-        ...outputTypeOf(address.row, handler.name),
-        isRepeated: isRepeated || isDelivery,
-      });
-    else send(context, res, record);
-  };
   const start = (body: Uint8Array, delivery?: Delivery): MaybePromise<void> => {
     const request = {
       idempotencyKey: idempotencyKey ?? delivery?.idempotencyKey,
@@ -128,7 +117,7 @@ export function handleCall(
       return;
     return andThen(prepareCall(caller, req, target, request), (prepared) => {
       const record = invokeRecord(caller, req, target, request, prepared);
-      propose(delivery === undefined ? record : joinRedelivery(engine.tables, record));
+      propose(context, res, address, isDelivery ? joinRedelivery(engine.tables, record) : record, repetition);
       // The record contains a copy.
       releaseBody(req, body);
     });
@@ -145,6 +134,21 @@ export function handleCall(
       },
     );
   readBody(req, limit, accept, refuse);
+}
+
+function propose(
+  context: IngressContext,
+  res: HttpResponse,
+  address: CallAddress,
+  record: InvokeRecord,
+  repetition: Repetition | undefined,
+): void {
+  if (repetition !== undefined && respondToRepeated(context, repetition, res, address, record)) return;
+  refuseIfPaused(context.engine.tables, record);
+  const { row, handler, mode } = address;
+  if (mode === "send") return send(context, res, record);
+  const isRepeated = repetition !== undefined || handler.verifies === true;
+  call(context, res, record, { ...outputTypeOf(row, handler.name), isRepeated });
 }
 
 type CallRequest = {
