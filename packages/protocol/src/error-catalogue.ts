@@ -273,7 +273,7 @@ export const errorCatalogue = {
     status: 503,
     source: "ingress",
     message: "The server stopped before it could confirm that this request was recorded",
-    hint: "The request may have succeeded. Check its status before retrying. A request with an idempotency key is safe to retry.",
+    hint: "The request may have succeeded. Check its status before retrying. A request with an idempotency key is safe to retry, unless the response has the header x-holdfast-final.",
   },
 
   ...actionErrors,
