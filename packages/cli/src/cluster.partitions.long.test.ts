@@ -143,3 +143,11 @@ test(
       await refuses(start(name, "partial"), /The shared log of partition 1 is missing/);
   },
 );
+
+test("a server does not create a new main log for existing partitions", { skip }, async () => {
+  await (await start("before", "orphans")).stop();
+  postgres.query("ALTER SCHEMA orphans RENAME TO aside");
+  await refuses(start("after", "orphans", { "partitions.count": 3 }), /main log at this address is missing/);
+  postgres.query("DROP SCHEMA orphans CASCADE; ALTER SCHEMA aside RENAME TO orphans");
+  await (await start("after", "orphans")).stop();
+});

@@ -21,6 +21,8 @@ const RETRY_MS = 500;
 /** The name of the agreed value that `log copy` sets when all partitions have arrived. */
 export const COPIED = "is copied";
 const SECRET = "secret of the servers";
+const RESTORE_HINT =
+  "Replace the main log and the logs of all partitions with a backup from one point in time, or restore a Holdfast backup.";
 /** The generation of the directories that hold copies of shared logs. New local logs start at 1. */
 export const SHARED_GENERATION = 0;
 
@@ -92,7 +94,7 @@ export async function requirePartitionLogs(
     if (!id.equals(await base.agree(`log of partition ${partition}`, id)))
       throw invalid(
         `The shared log of partition ${partition} is missing, or belongs to another installation`,
-        `Its name in the backend contains _p${partition}. Restore it together with the logs of all other partitions, or restore a Holdfast backup.`,
+        `Its name in the backend contains _p${partition}. ${RESTORE_HINT}`,
       );
   }
 }
@@ -112,6 +114,7 @@ export async function joinPartitioned(
   const { data, "partitions.count": count } = values;
   const pinned = [...new Set(values["partitions.pinned"])].toSorted();
   const [opened, joined] = await openPatiently({ url: values["log.url"], log }, async (entries) => {
+    await requireNoOrphans(entries, values["log.url"], count);
     const marker =
       (await readMarker(entries)) ??
       (await putMarker(entries, evenLayout(count, pinned), false)) ??
@@ -136,6 +139,25 @@ export async function joinPartitioned(
   });
   await opened.close();
   return joined;
+}
+
+/** Rejects an empty main log whose partitions have been used, because a new main log could not detect a missing partition. */
+async function requireNoOrphans(base: EntryStore, url: string, count: number): Promise<void> {
+  for (let partition = 0; partition < count && (await isEmpty(base)); partition++) {
+    await using opened = new AsyncDisposableStack();
+    const entries = opened.adopt(reporting(await openEntries(url, partition)), (each) => each.close());
+    // Check the main log again, because another server may have created both logs in the meantime.
+    if ((await entries.recall(SECRET)) !== undefined && (await isEmpty(base)))
+      throw invalid(
+        `The shared log of partition ${partition} exists, but the main log at this address is missing`,
+        `${RESTORE_HINT} To start without the old data, use a different schema, prefix or name in the address.`,
+      );
+  }
+}
+
+async function isEmpty(entries: EntryStore): Promise<boolean> {
+  const { first, last } = await entries.range();
+  return last < first;
 }
 
 function otherCount(stored: number, wanted: number): HoldfastError {
