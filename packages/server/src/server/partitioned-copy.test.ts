@@ -120,3 +120,13 @@ it("rejects a shared log in which the log of a partition is missing or was swapp
   await copyToDirectory(options(folder.file("back")));
   assert.deepEqual(await increment(t, folder.file("back")), [2, 2]);
 });
+
+it("does not claim an address whose main log is missing", async (t) => {
+  const { folder, source, logs, options } = await prepare(t);
+  cpSync(source, folder.file("other"), { recursive: true });
+  await copyToShared(options(source));
+  const empty = new EntryMemory();
+  const open = async (_url, partition) => new MemoryEntries(logs[partition] ?? empty);
+  await assert.rejects(copyToShared({ ...options(folder.file("other")), open }), /main log .* is missing/);
+  assert.deepEqual(await new MemoryEntries(empty).read(1), []);
+});

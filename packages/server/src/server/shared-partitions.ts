@@ -26,6 +26,9 @@ const RESTORE_HINT =
 /** The generation of the directories that hold copies of shared logs. New local logs start at 1. */
 export const SHARED_GENERATION = 0;
 
+/** `open` replaces the connection to the backend in tests. */
+type LogAddress = { readonly url: string; readonly open?: typeof openEntries };
+
 /**
  * Opens a shared log and runs `check`, retrying briefly if the backend is unreachable. The backend may still be starting, or
  * several servers may be creating the log concurrently.
@@ -84,7 +87,7 @@ function idOf(secret: Uint8Array): string {
  */
 export async function requirePartitionLogs(
   base: EntryStore,
-  { url, open = openEntries }: { readonly url: string; readonly open?: typeof openEntries },
+  { url, open = openEntries }: LogAddress,
   count: number,
 ): Promise<void> {
   for (let partition = 0; partition < count; partition++) {
@@ -113,8 +116,9 @@ export async function joinPartitioned(
 ): Promise<{ readonly layout: Layout; readonly secret: Uint8Array }> {
   const { data, "partitions.count": count } = values;
   const pinned = [...new Set(values["partitions.pinned"])].toSorted();
-  const [opened, joined] = await openPatiently({ url: values["log.url"], log }, async (entries) => {
-    await requireNoOrphans(entries, values["log.url"], count);
+  const address = { url: values["log.url"], log };
+  const [opened, joined] = await openPatiently(address, async (entries) => {
+    await requireNoOrphans(entries, address, count);
     const marker =
       (await readMarker(entries)) ??
       (await putMarker(entries, evenLayout(count, pinned), false)) ??
@@ -133,7 +137,7 @@ export async function joinPartitioned(
         "Wait for holdfast log copy, or repeat it.",
       );
     const { secret } = await agreeOnSecret(entries, data);
-    await requirePartitionLogs(entries, { url: values["log.url"] }, count);
+    await requirePartitionLogs(entries, address, count);
     await agreeOnIdentity(entries, data);
     return { layout, secret };
   });
@@ -142,10 +146,14 @@ export async function joinPartitioned(
 }
 
 /** Rejects an empty main log whose partitions have been used, because a new main log could not detect a missing partition. */
-async function requireNoOrphans(base: EntryStore, url: string, count: number): Promise<void> {
+export async function requireNoOrphans(
+  base: EntryStore,
+  { url, open = openEntries }: LogAddress,
+  count: number,
+): Promise<void> {
   for (let partition = 0; partition < count && (await isEmpty(base)); partition++) {
     await using opened = new AsyncDisposableStack();
-    const entries = opened.adopt(reporting(await openEntries(url, partition)), (each) => each.close());
+    const entries = opened.adopt(reporting(await open(url, partition)), (each) => each.close());
     // Check the main log again, because another server may have created both logs in the meantime.
     if ((await entries.recall(SECRET)) !== undefined && (await isEmpty(base)))
       throw invalid(
