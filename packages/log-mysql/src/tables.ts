@@ -26,7 +26,7 @@ const COMMENT = "Holdfast shared log";
 export function tablesOf(prefix: string): Tables {
   if (!/^[a-z][a-z0-9_]{0,47}$/.test(prefix))
     throw new Error(
-      "the prefix must start with a letter, and have up to 48 lowercase letters, digits and underscores",
+      "the prefix must start with a letter, and have up to 48 lowercase letters, digits and underscores, including the suffix of a partition, such as _p12",
     );
   return Object.fromEntries(Object.keys(COLUMNS).map((name) => [name, `${prefix}_${name}`])) as Tables;
 }
