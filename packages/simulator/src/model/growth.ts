@@ -57,10 +57,8 @@ function runDeferredTasks(state: ModelState): void {
 }
 
 function keepOwnRows(state: ModelState): void {
-  const isRemote = ({ kind, id }: ModelTimer): boolean => {
-    const workflow = kind === "promises" ? state.objects.get(id) : undefined;
-    return (workflow ? remoteOwnerOfKey(state, workflow.address) : remoteOwnerOf(state, id)) !== undefined;
-  };
+  const isRemote = ({ id, workflow }: ModelTimer): boolean =>
+    (workflow ? remoteOwnerOfKey(state, workflow) : remoteOwnerOf(state, id)) !== undefined;
   state.clearTimers(isRemote);
   for (const id of state.invocations.keys())
     if (remoteOwnerOf(state, id) !== undefined) state.invocations.delete(id);

@@ -166,6 +166,8 @@ export type ModelTimer = {
     | "tasks";
   /** An invocation id, or the name of a schedule, workflow, stream, topic, batch or stack of tasks. */
   readonly id: string;
+  /** Set for a "promises" timer, which can outlive the state of its workflow. */
+  readonly workflow?: ObjectAddress;
   readonly completionId: number;
   readonly due: Window;
 };

@@ -27,7 +27,8 @@ export function limitUnclaimed(state: ModelState, object: ModelObject): void {
   const dues = settledOf(object).map(([, promise]) => expiresAt(state, object, promise));
   if (object.runId !== undefined || dues.length === 0) return;
   const due = Math.min(...dues);
-  state.setTimer({ kind: "promises", id: objectName(object.address), completionId: 0, due: [due, due] });
+  const workflow = object.address;
+  state.setTimer({ kind: "promises", id: objectName(workflow), workflow, completionId: 0, due: [due, due] });
 }
 
 export function forgetUnclaimed(state: ModelState, workflow: string): void {
