@@ -10,11 +10,10 @@ import { it } from "node:test";
 import { fileURLToPath } from "node:url";
 
 import { workflow } from "@holdfast/sdk";
-import { evenLayout } from "@holdfast/server/internals";
-import { createLayout } from "@holdfast/storage/data-directory";
 import { IS_UPDATING, TemporaryDirectory, until } from "@holdfast/testkit";
 import { z } from "zod";
 
+import { createData } from "../../../server/src/server/testing/partitions.ts";
 import { connectPartitions } from "../testing/partitions.ts";
 
 const FIXTURE = fileURLToPath(
@@ -42,7 +41,7 @@ const services = [approval, order];
 if (IS_UPDATING && !existsSync(FIXTURE))
   it("creates the fixture", async (t) => {
     const data = new TemporaryDirectory();
-    createLayout(data.path, { generation: 1, ...evenLayout(2) });
+    createData(data.path, 2);
     const settings = { data: data.path, "log.segmentBytes": 16 * 1024, "identity.sign": "off" };
     const { clients, servers, handlers, stop, keyIn } = await connectPartitions(t, services, settings);
     t.after(() => data[Symbol.dispose]());

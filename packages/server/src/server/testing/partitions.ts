@@ -9,7 +9,7 @@ import { createServer } from "node:net";
 
 import { evenLayout, partitionOfId, partitionOfPlace, streamKey } from "@holdfast/engine";
 import { serve } from "@holdfast/sdk";
-import { partitionDirectory, readLayout } from "@holdfast/storage/data-directory";
+import { createLayout, partitionDirectory, readLayout } from "@holdfast/storage/data-directory";
 import { growDirectory } from "@holdfast/storage/growth";
 import { freePort, TemporaryDirectory } from "@holdfast/testkit";
 
@@ -23,6 +23,11 @@ import { startServer } from "../server.ts";
 export function serveUnpartitioned(data: string) {
   const config = loadConfig({ arguments: { data, "ingress.port": 0, "admin.port": 0 } });
   return startServer({ config, onLog: () => {} });
+}
+
+/** Creates an empty data directory with partitions. */
+export function createData(data: string, count: number): void {
+  createLayout(data, { ...evenLayout(count), generation: 1 });
 }
 
 /** Adds partitions to a stopped data directory, and returns the IDs that are exceptions in its new layout. */
