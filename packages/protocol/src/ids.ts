@@ -124,8 +124,7 @@ export function parseDeploymentId(text: string): Uint8Array | undefined {
 
 /** Returns the partition key for `key`: the big-endian XXH3 hash of its UTF-8 bytes followed by 0xff. */
 export function partitionKeyOf(key: string): Uint8Array {
-  const bytesMax = key.length * 3 + 1;
-  const buffer = bytesMax <= keyBuffer.length ? keyBuffer : new Uint8Array(bytesMax);
+  const buffer = bufferFor(key);
   const { written } = encoder.encodeInto(key, buffer);
   buffer[written] = 0xff;
   return xxh3(buffer.subarray(0, written + 1));
@@ -140,7 +139,15 @@ export function deterministicUuid(
   parts: readonly string[],
   sha256: (bytes: Uint8Array) => Uint8Array,
 ): Uint8Array {
-  return sha256(encoder.encode(parts.join(","))).slice(0, 16);
+  const text = parts.join(",");
+  const buffer = bufferFor(text);
+  return sha256(buffer.subarray(0, encoder.encodeInto(text, buffer).written)).slice(0, 16);
+}
+
+/** Returns scratch space for the UTF-8 bytes of a text and one more byte. */
+function bufferFor(text: string): Uint8Array {
+  const bytesMax = text.length * 3 + 1;
+  return bytesMax <= keyBuffer.length ? keyBuffer : new Uint8Array(bytesMax);
 }
 
 /**
