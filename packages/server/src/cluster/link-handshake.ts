@@ -1,9 +1,9 @@
 /** Opens a link, which is a peer connection that an HTTP upgrade has switched to one of the link protocols. */
 
-import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 
 import type { Clock } from "../base/clock.ts";
+import { PROOF_HEADER, type Upgrade } from "./local-socket.ts";
 import type { Node } from "./node.ts";
 import { isForPartition, MISDIRECTED, PARTITION_HEADER, type PeerClient } from "./peer-link.ts";
 
@@ -33,8 +33,11 @@ export function dialLink({
   headers,
   ...listener
 }: Dial): () => void {
-  const request = client.request(node, {
-    headers: { ...headers, connection: "upgrade", upgrade: protocol, [PARTITION_HEADER]: partition ?? "" },
+  const request = client.upgrade(node, {
+    ...headers,
+    connection: "upgrade",
+    upgrade: protocol,
+    [PARTITION_HEADER]: partition ?? "",
   });
   const stopWaiting = clock.after(CONNECT_MS, () => request.destroy());
   let isSettled = false;
@@ -44,10 +47,11 @@ export function dialLink({
     isSettled = true;
     return isFirst;
   };
-  request.on("upgrade", (_response, socket, begun) => {
+  request.on("upgrade", (response, socket, begun) => {
     if (!settle()) return void socket.destroy();
-    client.keep(socket);
-    listener.onOpen(socket, begun);
+    if (client.keep(node, response)) return listener.onOpen(socket, begun);
+    socket.destroy();
+    listener.onFailed();
   });
   request.on("response", (response) => {
     response.resume();
@@ -60,14 +64,15 @@ export function dialLink({
 
 /** Responds to an upgrade request. Returns false if it has rejected the link. */
 export function acceptLink(
-  { headers }: IncomingMessage,
+  { headers, proof }: Upgrade,
   socket: Socket,
   own: { readonly protocol: string; readonly partition: number | undefined; readonly isLeading: boolean },
 ): boolean {
   const isKnown = headers.upgrade === own.protocol;
   if (isKnown && own.isLeading && isForPartition(headers, own.partition)) {
+    const extra = proof === undefined ? "" : `${PROOF_HEADER}: ${proof}\r\n`;
     socket.write(
-      `HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${own.protocol}\r\n\r\n`,
+      `HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${own.protocol}\r\n${extra}\r\n`,
     );
     return true;
   }

@@ -5,6 +5,8 @@ export type Node = {
   /** The address at which the other servers reach this server. */
   readonly host: string;
   readonly port: number;
+  /** The name of a `LocalServer` that also accepts links. It is set only for a process on this machine. */
+  readonly socketName?: string | undefined;
 };
 
 /** Returns the message that explains why requests cannot be forwarded to the leader. */

@@ -5,18 +5,21 @@
  */
 
 import { once } from "node:events";
-import type {
-  ClientRequest,
-  IncomingHttpHeaders,
-  IncomingMessage,
-  RequestOptions,
-  Server,
-  ServerResponse,
+import {
+  request as plainRequest,
+  type ClientRequest,
+  type IncomingHttpHeaders,
+  type IncomingMessage,
+  type OutgoingHttpHeaders,
+  type RequestOptions,
+  type Server,
+  type ServerResponse,
 } from "node:http";
 import { Agent, createServer, request } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
 
 import { OpenSockets } from "../http/open-sockets.ts";
+import { hasProof, pathOf, PROOF_HEADER, proofOf, type Upgrade } from "./local-socket.ts";
 import type { Node } from "./node.ts";
 
 const IDENTITY = "holdfast";
@@ -42,7 +45,7 @@ export function isForPartition(headers: IncomingHttpHeaders, partition: number |
 }
 
 export type PeerHandler = (req: IncomingMessage, res: ServerResponse) => void;
-export type UpgradeHandler = (req: IncomingMessage, socket: Socket, begun: Buffer) => void;
+export type UpgradeHandler = (req: Upgrade, socket: Socket, begun: Buffer) => void;
 
 export class PeerServer {
   readonly #server: Server;
@@ -100,10 +103,12 @@ export class PeerServer {
 }
 
 export class PeerClient {
+  readonly #secret: Uint8Array;
   readonly #agent: Agent;
   readonly #upgraded = new OpenSockets();
 
   constructor(secret: Uint8Array) {
+    this.#secret = secret;
     this.#agent = new Agent({
       ...TLS,
       keepAlive: true,
@@ -118,9 +123,21 @@ export class PeerClient {
     return request({ ...options, host, port, agent: this.#agent, maxHeaderSize: HEADER_BYTES_MAX });
   }
 
-  /** Tracks an upgraded connection, so that `close` also closes it. */
-  keep(socket: Socket): void {
+  /** Requests an upgrade, over the node's local socket if it has one. Call `keep` before using the upgraded connection. */
+  upgrade(node: Node, headers: OutgoingHttpHeaders): ClientRequest {
+    const { socketName } = node;
+    if (socketName === undefined) return this.request(node, { headers });
+    return plainRequest({
+      socketPath: pathOf(socketName),
+      agent: false,
+      headers: { ...headers, [PROOF_HEADER]: proofOf(this.#secret, socketName, "client") },
+    });
+  }
+
+  /** Tracks an upgraded connection, so that `close` also closes it. Returns false if the other side is not a peer. */
+  keep({ socketName }: Node, { headers, socket }: IncomingMessage): boolean {
     this.#upgraded.add(socket);
+    return socketName === undefined || hasProof(headers, proofOf(this.#secret, socketName, "server"));
   }
 
   close(): void {

@@ -2,6 +2,7 @@
 
 import { receiveForwarded } from "../cluster/forwarding.ts";
 import { receiveCalls } from "../cluster/linked-calls.ts";
+import { LocalServer } from "../cluster/local-socket.ts";
 import type { Node } from "../cluster/node.ts";
 import type { PartitionLeader, PartitionPeers } from "../cluster/partition-peers.ts";
 import { PeerServer } from "../cluster/peer-link.ts";
@@ -40,18 +41,26 @@ export type SharedLogHost = {
   readonly onRest: (listener: () => void) => void;
 };
 
-/** Opens the port on which a partition that has its own log serves the other processes of this machine. */
+/** Opens the port and the socket on which a partition that has its own log serves the other processes of this machine. */
 export async function servePeers(
   { peers, epoch, onLeader }: PartitionHost,
   handlers: Handlers,
   onDefect: (error: unknown) => void,
-): Promise<PeerServer> {
+  opened: AsyncDisposableStack,
+): Promise<void> {
   const host = "127.0.0.1";
+  const { partition } = peers.placement;
+  const upgrades = peers.upgrades(receiveCalls(() => handlers.ingress, onDefect, partition));
   const server = await PeerServer.listen(
     { host, port: 0, secret: peers.secret },
-    peers.requests(receiveForwarded((source) => handlers[source], onDefect, peers.placement.partition)),
-    peers.upgrades(receiveCalls(() => handlers.ingress, onDefect, peers.placement.partition)),
+    peers.requests(receiveForwarded((source) => handlers[source], onDefect, partition)),
+    upgrades,
   );
-  onLeader({ leader: { name: `partition-${peers.placement.partition}`, host, port: server.port }, epoch });
-  return server;
+  opened.defer(() => server.close());
+  const local = await LocalServer.listen(peers.secret, upgrades);
+  opened.defer(() => local?.close());
+  onLeader({
+    leader: { name: `partition-${partition}`, host, port: server.port, socketName: local?.name },
+    epoch,
+  });
 }

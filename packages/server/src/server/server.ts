@@ -92,8 +92,7 @@ async function startAlone(options: ServerOptions): Promise<RunningServer> {
     { config, store, listeners, tls, log, authenticate, processMeter, peers: partition?.peers },
     opened,
   );
-  if (partition !== undefined)
-    opened.adopt(await servePeers(partition, handlers, log.defect), (part) => part.close());
+  if (partition !== undefined) await servePeers(partition, handlers, log.defect, opened);
   ingress.reception.open(handlers.ingress);
   admin.reception.open(handlers.admin);
   // Close the listeners before the engine, so that in-flight requests get a response.
