@@ -9,6 +9,8 @@ import type { Tuning } from "../tuning.ts";
 
 /** Longer than any run. */
 const KEPT_MS = 1_000 * 86_400_000;
+/** The time that the partitions get to start, connect and register the first deployment. They need about one second. */
+const STARTUP_MS = 3_000;
 const SMALL_SLICE = 2;
 const SHARED_PATTERNS = ["handler:thing/*", "handler:thing/go", "handler:plain/*"];
 const SEND = { kind: "submit", mode: "send", delayMs: 0 } as const;
@@ -59,16 +61,27 @@ export function withPartitions(random: Random, plan: Plan): Plan {
     isPredictable,
   };
   const fold = foldOf(random, plan.tuning, isPredictable);
-  // The reference model has no permits, so only the runs that do not use it get these rules.
+  // Runs with small slices do not use the reference model. Only they get these rules, because the model has no permits.
   if (fold.sliceSize === SMALL_SLICE)
     drawSharedLimits({ ...draft, random: random.fork("limits") }, plan.healAt);
   const byTime = (a: Fault | Operation, b: Fault | Operation): number => a.at - b.at || a.id - b.id;
   return {
-    ...plan,
     tuning: { ...plan.tuning, fold, partitions },
-    operations: operations.sort(byTime),
-    faults: faults.sort(byTime),
+    operations: operations
+      .map((each) => (isFirstRegistration(each) ? each : afterStartup(each)))
+      .sort(byTime),
+    faults: faults.map(afterStartup).sort(byTime),
+    healAt: plan.healAt + STARTUP_MS,
   };
+}
+
+function isFirstRegistration(operation: Operation): boolean {
+  return operation.kind === "register" && operation.version === 1;
+}
+
+/** Delays an operation or a fault. An early call would find no service, and an early fault could prevent the registration. */
+function afterStartup<Item extends Fault | Operation>(item: Item): Item {
+  return { ...item, at: item.at + STARTUP_MS };
 }
 
 /** Starts with fewer partitions, and grows to all of them while work is in flight. */
@@ -80,8 +93,8 @@ export function withGrowth(random: Random, base: Plan): Plan {
   // The new count must be a multiple of the old one, and data with one partition has no pins.
   const grown = initial === 1 ? { pinned: [] } : { pinned, aheadMs: [...aheadMs, 0, 0].slice(0, 4) };
   const stalls = faults.filter(({ kind }) => kind === "link-stall");
-  const at =
-    random.pick<Fault | Operation>(random.chance(0.6) ? stalls : operations).at + 50 + random.below(250);
+  const later = operations.filter((operation) => !isFirstRegistration(operation));
+  const at = random.pick<Fault | Operation>(random.chance(0.6) ? stalls : later).at + 50 + random.below(250);
   // The checks must be able to find an invocation that completes during the growth.
   const fold = { ...tuning.fold, journalRetentionMs: Math.max(tuning.fold.journalRetentionMs, 3_600_000) };
   return {
