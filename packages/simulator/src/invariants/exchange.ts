@@ -39,6 +39,7 @@ export class Exchange {
   }
 
   monitorOf(side: Side): Monitor {
+    this.#limits.add(side);
     // A growth can leave messages in the new outboxes.
     const { partitions } = side.fold.tables;
     for (const to of partitions.others)

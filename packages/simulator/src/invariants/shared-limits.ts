@@ -1,53 +1,55 @@
 /**
- * PAR-8: The running attempts of all partitions together never exceed the concurrency limit of a service or handler.
+ * PAR-8: An attempt starts only if the running attempts of all partitions stay within the concurrency limits of its service and
+ * its handler. The attempts that started before a limit was set or lowered also count.
  *
- * An invocation that is older than a rule can keep a slot above the limit. Each version of a rule therefore counts only the
- * invocations that were created under it.
+ * A retrying invocation keeps its slot even if the limit has been lowered. Its retries are therefore checked only while the
+ * configuration is the same as at its first attempt.
  */
-
-import type { Target } from "@holdfast/engine";
 
 import type { Account, Step } from "./durable-fold.ts";
 import type { Side } from "./remote-calls.ts";
 
-type Member = { readonly side: Side; readonly account: Account };
-
 export class SharedLimits {
-  /** Keyed by the pattern and the version of a rule. */
-  readonly #members = new Map<string, Member[]>();
+  /** The number of configuration changes that each partition had applied before its current record. */
+  readonly #versions = new Map<Side, number>();
+  /** That number at the first attempt of each invocation. */
+  readonly #firstVersions = new Map<Account, number | undefined>();
 
-  follow(side: Side, { created, effects }: Step): void {
-    for (const account of created)
-      for (const { name } of rulesFor(side, account.target))
-        this.#members.set(name, [...(this.#members.get(name) ?? []), { side, account }]);
-    for (const effect of effects) {
-      const account = effect.kind === "start-attempt" ? side.fold.account(effect.id) : undefined;
-      if (account !== undefined) this.#check(side, account);
-    }
+  add(side: Side): void {
+    this.#versions.set(side, side.fold.tables.partitions.configVersion);
   }
 
-  #check(side: Side, { id, target }: Account): void {
-    for (const { name, concurrency } of rulesFor(side, target)) {
-      const running = (this.#members.get(name) ?? []).filter(isRunning).length;
+  follow(side: Side, { effects }: Step): void {
+    const { configVersion } = side.fold.tables.partitions;
+    for (const effect of effects) {
+      const account = effect.kind === "start-attempt" ? side.fold.account(effect.id) : undefined;
+      if (account === undefined) continue;
+      // One record can start an attempt under the old rules and then change them.
+      if (!this.#firstVersions.has(account)) this.#firstVersions.set(account, this.#versions.get(side));
+      if (this.#firstVersions.get(account) === configVersion) this.#check(side, account);
+    }
+    this.#versions.set(side, configVersion);
+  }
+
+  #check(side: Side, { id, target: { service, handler } }: Account): void {
+    for (const name of ["*", handler]) {
+      const pattern = `handler:${service}/${name}`;
+      const { concurrency = 0, disabled } = side.fold.tables.limitRules.get(pattern) ?? {};
+      if (concurrency === 0 || disabled === true) continue;
+      const running = this.#countRunning(service, name);
       side.judge.holds(
         "PAR-8",
         running <= concurrency,
         () =>
-          `partition ${side.partition} started ${id}, so ${running} attempts are running under ${name}, which allows ${concurrency}`,
+          `partition ${side.partition} started ${id}, so ${running} attempts are running under ${pattern}, which allows ${concurrency}`,
       );
     }
   }
-}
 
-function rulesFor({ fold }: Side, { service, handler }: Target) {
-  return [`handler:${service}/*`, `handler:${service}/${handler}`].flatMap((pattern) => {
-    const { concurrency = 0, version, disabled } = fold.tables.limitRules.get(pattern) ?? {};
-    return concurrency === 0 || disabled === true
-      ? []
-      : { name: `version ${version} of ${pattern}`, concurrency };
-  });
-}
-
-function isRunning({ side, account }: Member): boolean {
-  return account.outcome === undefined && side.fold.tables.invocations.get(account.id)?.status === "running";
+  #countRunning(service: string, handler: string): number {
+    return [...this.#versions.keys()]
+      .flatMap(({ fold }) => [...fold.tables.invocations.all()])
+      .filter(([, { status, target }]) => status === "running" && target.service === service)
+      .filter(([, { target }]) => handler === "*" || target.handler === handler).length;
+  }
 }

@@ -96,6 +96,15 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     replace: "",
   },
   {
+    name: "permits-granted-before-all-reports",
+    theme: "partitions",
+    breaks:
+      "After a rule changes, partition 0 grants permits before it knows the running attempts of all partitions.",
+    file: "packages/engine/src/rules/limit-ledger.ts",
+    find: '  if (ledger.partitions.includes("unknown")) return grants;\n',
+    replace: "",
+  },
+  {
     name: "growth-admits-waiting-calls-first",
     theme: "growth",
     breaks: "After a growth, waiting calls take the slots of the invocations that were running.",
