@@ -140,7 +140,7 @@ function operationsOf(command: Calling) {
     : ({ kind: "send", completionId } as const);
 }
 
-/** Returns the facts about a caller that the partition of a remote callee cannot look up. */
+/** Returns the details of a caller that a remote callee stores, because its partition cannot look them up. */
 function originOf(state: ModelState, { target: { service, key, handler } }: ModelInvocation) {
   return { caller: { service, key, handler }, eventsSeen: state.eventPosition };
 }

@@ -29,7 +29,7 @@ export function followConfiguration(state: ModelState, change: RecordBody): void
   state.configVersion += 1;
 }
 
-/** A receiver cannot reject a removal, and does not have the running invocations of partition 0. */
+/** Adapts a change for the other partitions. They must not reject a removal, and they count their own running invocations. */
 function forOthers(change: RecordBody): RecordBody {
   if (change.kind === "remove-deployment") return { ...change, force: true };
   if (change.kind !== "change-limit-rules") return change;

@@ -1,6 +1,6 @@
 /**
- * Models how deferred cancellations and kills take effect: when their tasks run, or earlier if a record involves an invocation
- * that they have yet to reach (docs/internals/decisions/call-trees.md#records-between-slices).
+ * Models deferred cancellations and kills. They normally take effect when their tasks run. They can take effect earlier if a
+ * record involves an invocation that they have not reached yet (docs/internals/decisions/call-trees.md#records-between-slices).
  */
 
 import { cancel, cancelOnly, hasBegun, killAndPush } from "./lifecycle.ts";
@@ -39,11 +39,13 @@ export function runStop(state: ModelState, stack: Stack, { task, by = "" }: Omit
 
 /** Kills an invocation before its task runs. The callers that the same kill would reach are killed first. */
 export function killEarly(state: ModelState, invocation: ModelInvocation): void {
-  const line = new Set([invocation]);
-  for (const each of line)
-    for (const caller of callersOf(state, each)) if (pendingStop(state, caller) === "kill") line.add(caller);
+  const ancestors = new Set([invocation]);
+  for (const each of ancestors)
+    for (const caller of callersOf(state, each))
+      if (pendingStop(state, caller) === "kill") ancestors.add(caller);
   const stack: Stack = {};
-  for (const each of [...line].toReversed()) if (each.status !== "completed") killAndPush(state, stack, each);
+  for (const each of [...ancestors].toReversed())
+    if (each.status !== "completed") killAndPush(state, stack, each);
   runLater(state, stack);
 }
 

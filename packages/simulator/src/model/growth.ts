@@ -18,8 +18,8 @@ import { applyMessage } from "./receive.ts";
 const SHARED_DOCUMENTS = new Set(["ids-secret", "stream-tokens/secret", "incident-cursors/failed-undos"]);
 
 /**
- * Turns each state into the state of the new partition with its index. Each state must start as a copy of the old partition
- * from which it takes its rows, so every `oldCount` consecutive states are a copy of the whole installation.
+ * Converts `states[n]` into the state of the new partition `n`. Before the call, `states[n]` must equal the state of the old
+ * partition `n % oldCount`. Each group of `oldCount` states is therefore a complete installation, and delivers its own messages.
  */
 export function grow(states: readonly ModelState[], oldCount: number, layout: Layout): void {
   for (let first = 0; first < states.length; first += oldCount) settle(states.slice(first, first + oldCount));
@@ -94,7 +94,10 @@ function admitAgain(state: ModelState): void {
   for (const invocation of admitted) startAttempt(state, invocation);
 }
 
-/** Running invocations come first, then those that have started, then new calls. The lines of the limit queues are interleaved. */
+/**
+ * Sorts running invocations first, then waiting invocations that have started before, then new calls. Waiting invocations of
+ * the same rank are sorted by their positions in their own lines. Priorities are not modeled.
+ */
 function byAdmission(a: ModelInvocation, b: ModelInvocation): number {
   const rank = ({ status, attempt }: ModelInvocation): number =>
     status === "running" ? 0 : attempt > 0 ? 1 : 2;

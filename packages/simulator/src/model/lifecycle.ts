@@ -7,7 +7,7 @@
  * - A notification wakes a suspended invocation that is waiting for it, and is delivered to a running one.
  * - Every waiter receives the recorded outcome.
  * - Cancel and kill propagate to awaited callees, but not to sends. Killing a Restate SDK handler propagates to both.
- * - If a cancel or kill reaches another partition, it stops only its root, and defers the callees as tasks (`tasks.ts`).
+ * - If the call tree spans partitions, a cancel or kill stops only the root immediately. Tasks stop the callees (`tasks.ts`).
  */
 
 import { isInputRefusal, type InvocationStatus } from "@holdfast/engine";
@@ -35,6 +35,7 @@ import { defer, leavesOf, pendingStop, push, runLater, stopsOf, withdraw, type S
 import { failure, messageText, resultText, textOf } from "./texts.ts";
 import { limitUnclaimed } from "./unclaimed.ts";
 
+/** The delay of an attempt whose invocation is about to be cancelled or killed. */
 const POSTPONED_MS = 1_000;
 
 // -- Starting --
@@ -197,7 +198,7 @@ export function answer(
 
 // -- Completion --
 
-/** Completes an invocation. A deferred cancellation or kill that has not reached it yet still reaches its callees. */
+/** Completes an invocation. If a deferred cancellation or kill was about to reach the invocation, its callees are still stopped. */
 export function complete(state: ModelState, invocation: ModelInvocation, result: Result): void {
   const stop = pendingStop(state, invocation);
   if (stop !== undefined) defer(state, stopsOf(stop, invocation, callees(invocation)));

@@ -300,7 +300,7 @@ export class ModelState {
   newCall: { readonly caller: string; readonly callee: string } | undefined;
   /** The messages of the current record. */
   sent: SentMessage[] = [];
-  /** The invocations that the current record reached through a message or a task, possibly without an effect. */
+  /** The invocations that a message or a task of the current record addressed. They are compared even if they have no effect. */
   affected = new Set<string>();
 
   invocation(id: string): ModelInvocation {

@@ -54,7 +54,10 @@ export function applyMessage(state: ModelState, from: number, message: ModelMess
   }
 }
 
-/** A cancellation or kill takes effect only if its source is still a caller. It reaches all local callees in the same record. */
+/**
+ * Applies a result, the removal of a waiter, a cancellation or a kill. A cancellation or kill takes effect only if its source is
+ * still a caller, and then reaches all local callees in the same record.
+ */
 function applyTask(state: ModelState, message: MessageOf<"task">): void {
   const { task, result } = message;
   if (result !== undefined) return applyResult(state, task, result);

@@ -1,7 +1,7 @@
 /**
  * Models the receiver's side of `invoke` and `lookup` messages (docs/internals/decisions/partitions.md). Rules:
  *
- * - Each request gets exactly one reply, and is never rejected, even if the inbox is full.
+ * - Each request gets exactly one reply. A request is never rejected, even if the inbox is full.
  * - A call or attach whose reply has no result becomes a waiter.
  * - The receiver does not search for deadlocks, because the requester is in another partition.
  */
@@ -27,7 +27,7 @@ export function serveInvoke(state: ModelState, from: number, message: MessageOf<
     submit(state, {
       ...message,
       idempotencyKey: message.idempotencyKey,
-      // The callee of a cancelled caller must not start, whatever the sender's clock says.
+      // The callee of a cancelled caller must not start. The sender's clock can lag, so its start time is not used.
       startAt: isCancelled ? state.now + 1 : message.startAt,
       journal: [entryOf(input, 0, { cause: schemaStamp(state, target) })],
       queueing: message.extras?.queueing,

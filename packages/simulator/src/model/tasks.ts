@@ -9,9 +9,10 @@ import type { ModelInvocation, ModelState } from "./model-state.ts";
 import type { MessageOf, ModelTask } from "./partition-state.ts";
 
 export type Task = MessageOf<"task">["task"];
+/** A stop is a cancellation or a kill. */
 export type Stop = "cancel" | "kill";
 
-/** A stack gets its name with its first tasks. */
+/** `name` is undefined until the first task is pushed. */
 export type Stack = { name?: string };
 
 /** Adds tasks that run in the given order, before the tasks that are already on the stack. */
@@ -44,7 +45,10 @@ export function stopsOf(kind: Stop, caller: ModelInvocation, callees: readonly s
   return callees.map((subject) => ({ kind, subject, source: caller.id, number: 0 }));
 }
 
-/** Returns the tasks that remove an invocation from remote waiter lists. A call that has no reply yet is left to its reply. */
+/**
+ * Returns the tasks that remove an invocation from the waiter lists in other partitions. If a request has no reply yet,
+ * `applyReply` removes its waiter later.
+ */
 export function leavesOf(state: ModelState, waiter: ModelInvocation): Task[] {
   if (state.placement === undefined) return [];
   return [...openOf(waiter).keys()].flatMap((number) => {
@@ -65,8 +69,10 @@ export function forward(state: ModelState, { task, by }: Omit<ModelTask, "stack"
 }
 
 /**
- * A waiter stays if a stop from the same source has yet to be sent, because a stop requires its source to be a caller. It also
- * stays if a new invocation with the source's ID has made the same request.
+ * Returns false if the waiter must not be removed, for one of two reasons:
+ *
+ * - A stop from the same source has not been sent yet. The receiver ignores a stop whose source is not a waiter.
+ * - A new invocation with the source's ID has made the same request. The receiver cannot distinguish the two waiters.
  */
 function mayLeave(state: ModelState, { subject, source, number }: Task): boolean {
   if (state.tasks.some(({ task }) => isStopOf(task, subject) && task.source === source)) return false;
@@ -96,17 +102,17 @@ export function callersOf(state: ModelState, { id, waiters }: ModelInvocation): 
 }
 
 /**
- * Returns the stop that a deferred task will bring to an invocation, directly or through its callers. A cancellation does not
- * pass through an invocation that is already cancelled.
+ * Returns the kind of deferred stop that will reach an invocation, directly or through its callers. A cancellation does not
+ * propagate through an invocation that is already cancelled.
  */
 export function pendingStop(state: ModelState, invocation: ModelInvocation): Stop | undefined {
   if (state.tasks.length === 0) return undefined;
   return (["kill", "cancel"] as const).find((stop) => {
-    const line = new Set([invocation]);
-    for (const each of line) {
+    const ancestors = new Set([invocation]);
+    for (const each of ancestors) {
       if (stop === "cancel" && each.cancel !== "none") continue;
       if (hasTask(state, stop, each)) return true;
-      for (const caller of callersOf(state, each)) line.add(caller);
+      for (const caller of callersOf(state, each)) ancestors.add(caller);
     }
     return false;
   });
