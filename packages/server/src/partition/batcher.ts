@@ -31,6 +31,9 @@ const FULL_RETRY_MS = 250;
 const WRITERS_KEPT_MAX = APPENDS_IN_FLIGHT_MAX + 2;
 /** How long a deferrable record may stay in the open batch. This is the shortest possible timer delay. */
 const DEFERRABLE_MS = 1;
+/** After a batch that acknowledges this many steps, their handlers' next records are expected within `EXPECTED_MS`. */
+const EXPECTED_STEPS_MIN = 4;
+const EXPECTED_MS = 3;
 /**
  * An append that takes longer than this is reported as stuck. A healthy disk syncs in milliseconds, and a busy one in tenths
  * of a second.
@@ -52,6 +55,8 @@ export type Batch = {
   /** Holds the encoded records until they are durable. It refers to their large values, which never change. */
   readonly writer: BinaryWriter;
   bytes: number;
+  /** The number of steps that the batch acknowledges. */
+  steps: number;
 };
 
 /**
@@ -61,6 +66,12 @@ export type Batch = {
  * that sync.
  */
 export type Urgency = "urgent" | "deferrable";
+
+/**
+ * A `joining` record waits for the next records of running handlers if they are expected soon, and is otherwise urgent. A
+ * call that starts in its own batch tends to need its own sync for each of its steps too.
+ */
+export type Scheduling = Urgency | "joining";
 
 export type BatcherDeps = {
   readonly clock: Clock;
@@ -100,6 +111,10 @@ export class Batcher {
   /** True if a caller is waiting for a record in the open batch. */
   #isOpenUrgent = false;
   #isDeferring = false;
+  /** Handlers are expected to send records until this time, from `Clock.elapsed`. */
+  #expectedUntil = Number.NEGATIVE_INFINITY;
+  /** Cancels the timer that limits the wait of the `joining` records in the open batch. */
+  #stopJoining: (() => void) | undefined;
   /** True if the open batch must be closed even if it is empty. */
   #isAppendWanted = false;
   /** True if the latest append was rejected because the disk is full. */
@@ -187,16 +202,30 @@ export class Batcher {
   }
 
   /** Adds the outcome and effects of the most recently encoded record. */
-  add({ outcome, effects }: Applied, done: ((outcome: Outcome) => void) | undefined, urgency: Urgency): void {
+  add(
+    { outcome, effects }: Applied,
+    done: ((outcome: Outcome) => void) | undefined,
+    scheduling: Scheduling,
+  ): void {
     const batch = this.#open;
-    for (const effect of effects) batch.effects.push(effect);
+    for (const effect of effects) {
+      batch.effects.push(effect);
+      if (effect.kind === "ack-run") batch.steps += 1;
+    }
     if (done !== undefined) {
       batch.proposers.push(done);
       batch.outcomes.push(outcome);
     }
     if (batch.writer.length >= this.#deps.batchBytesMax) this.close();
-    else if (urgency === "urgent" || this.#isOpenUrgent) this.hurry();
+    else if (scheduling === "urgent" || this.#isOpenUrgent) this.hurry();
+    else if (scheduling === "joining") this.#join();
     else this.#wait();
+  }
+
+  #join(): void {
+    const { clock } = this.#deps;
+    if (clock.elapsed() >= this.#expectedUntil) this.hurry();
+    else this.#stopJoining ??= clock.after(EXPECTED_MS, () => this.hurry());
   }
 
   /**
@@ -246,6 +275,10 @@ export class Batcher {
     this.#nextPosition += 1;
     this.#open = newBatch(this.#nextPosition, this.#spareWriters.pop() ?? BinaryWriter.referencing());
     this.#isOpenUrgent = false;
+    this.#stopJoining?.();
+    this.#stopJoining = undefined;
+    // The period starts when the batch is durable.
+    this.#expectedUntil = batch.steps >= EXPECTED_STEPS_MIN ? Infinity : Number.NEGATIVE_INFINITY;
     this.#waiting.push({ batch, payload });
     this.#deps.onClosed(batch);
     this.#appendNext();
@@ -284,6 +317,7 @@ export class Batcher {
         this.#inFlightBytes -= batch.bytes;
         this.#appendedBytes += batch.bytes;
         this.appends.add(this.#deps.clock.elapsed() - begun);
+        if (batch.steps >= EXPECTED_STEPS_MIN) this.#expectedUntil = this.#deps.clock.elapsed() + EXPECTED_MS;
         this.#keepWriter(batch.writer);
         this.#deps.onDurable(batch);
         if (this.#isOpenUrgent) this.#endTurn();
@@ -335,5 +369,5 @@ export class Batcher {
 }
 
 function newBatch(position: number, writer: BinaryWriter): Batch {
-  return { position, effects: [], proposers: [], outcomes: [], writer, bytes: 0 };
+  return { position, effects: [], proposers: [], outcomes: [], writer, bytes: 0, steps: 0 };
 }

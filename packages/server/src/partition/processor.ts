@@ -12,7 +12,6 @@ import {
   decodeRecords,
   Partition,
   Tables,
-  type Applied,
   type DocumentChange,
   type Effect,
   type FoldSettings,
@@ -36,6 +35,7 @@ import { EngineClock } from "./engine-clock.ts";
 import { HeldProposals } from "./held-proposals.ts";
 import { asError, outcomeUnknown, unrecordable } from "./proposal-errors.ts";
 import { restartAttempts, runningInvocations } from "./running-invocations.ts";
+import { schedulingOf } from "./scheduling.ts";
 import { StreamWatchers } from "./stream-watchers.ts";
 import { TimerService } from "./timer-service.ts";
 
@@ -412,7 +412,7 @@ export class PartitionProcessor {
     }
     try {
       const applied = this.#partition.apply(record);
-      const waits = urgency === "urgent" || movedSomething(applied) ? "urgent" : "deferrable";
+      const waits = schedulingOf(this.tables, applied, urgency);
       this.#batcher.add(applied, done === ignore ? undefined : done, waits);
     } catch (error) {
       // The tables may be partially updated. They are discarded with the process, as is the open batch with this record.
@@ -589,8 +589,3 @@ export class PartitionProcessor {
 }
 
 function ignore(): void {}
-
-/** Returns true if a caller or handler can continue once the record is durable, and false if it only queued a call. */
-function movedSomething({ outcome, effects }: Applied): boolean {
-  return effects.length > 0 || !outcome.ok || outcome.detail?.existed !== false;
-}

@@ -1,0 +1,18 @@
+/** Decides how soon the batch that contains a record must be appended. */
+
+import type { Applied, Tables } from "@holdfast/engine";
+
+import type { Scheduling, Urgency } from "./batcher.ts";
+
+export function schedulingOf(
+  { partitions }: Tables,
+  { outcome, effects }: Applied,
+  urgency: Urgency,
+): Scheduling {
+  // The caller of a rejected or existing call is waiting for this outcome.
+  if (urgency === "urgent" || !outcome.ok || outcome.detail?.existed !== false) return "urgent";
+  // The record has only queued a call.
+  if (effects.length === 0) return "deferrable";
+  // With several partitions, most calls are forwarded, and arrive one at a time from different processes.
+  return partitions.placement === undefined ? "urgent" : "joining";
+}
