@@ -93,6 +93,12 @@ class MysqlEntries implements EntryStore {
     return { first: Number(first), last: Number(last) };
   }
 
+  async hasGaps(): Promise<boolean> {
+    const query = `SELECT COUNT(*) <= MAX(position) - MIN(position) FROM ${this.#tables.entry}`;
+    const [row] = await this.#reader.run((session) => session.select(query, []), LARGE_MS);
+    return Number(row?.[0]) === 1;
+  }
+
   async beginAt(position: number): Promise<void> {
     const { entry, value } = this.#tables;
     await this.#reader.write(

@@ -98,6 +98,14 @@ class NatsEntries implements EntryStore {
   }
 
   async range(): Promise<EntryRange> {
+    return (await this.#inspect()).range;
+  }
+
+  async hasGaps(): Promise<boolean> {
+    return (await this.#inspect()).hasLost;
+  }
+
+  async #inspect(): Promise<{ readonly range: EntryRange; readonly hasLost: boolean }> {
     const { entries } = this.#names;
     try {
       const { state, cluster } = await this.#reader.info(entries);
@@ -106,7 +114,8 @@ class NatsEntries implements EntryStore {
       const hasLost = (state.num_deleted ?? 0) > 0 || state.first_seq > this.#first;
       if (!hasLost) this.#dismissed.clear();
       else if (cluster?.leader !== undefined) await this.#dismiss(cluster.leader);
-      return { first: Math.max(1, Math.min(state.first_seq, this.#first)), last: state.last_seq };
+      const first = Math.max(1, Math.min(state.first_seq, this.#first));
+      return { range: { first, last: state.last_seq }, hasLost };
     } catch (error) {
       if (codeOf(error) !== STREAM_NOT_FOUND) throw error;
       const what = `the stream ${entries} no longer exists`;

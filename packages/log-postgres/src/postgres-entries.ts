@@ -166,6 +166,15 @@ class PostgresEntries implements EntryStore {
     return { first: beginning, last: beginning - 1 };
   }
 
+  async hasGaps(): Promise<boolean> {
+    const [row] = await this.#reader.query(
+      `SELECT count(*) <= max(position) - min(position) FROM ${this.#schema}.entry`,
+      [],
+      READ_MS,
+    );
+    return row?.[0] === true;
+  }
+
   async beginAt(position: number): Promise<void> {
     const schema = this.#schema;
     await this.#reader.query(

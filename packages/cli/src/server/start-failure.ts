@@ -129,8 +129,9 @@ function sharedLogFailure(cause: Error): CliError | undefined {
     return new CliError("data-damaged", cause.message, {
       exitCode: ExitCode.dataDamaged,
       hint:
-        "The system that stores the log has lost entries or was restored to an earlier state. Restore it to a newer state. If a replaced database is running again, stop it. " +
-        "To continue with the remaining entries, stop all servers and remove their data directories. See docs/operations/high-availability.md.",
+        "The system that stores the log has lost entries or was restored to an earlier state. If a leader is still running, keep it running, and retry after it has repaired the log. " +
+        "Otherwise, restore the system to a newer state, or restore a Holdfast backup into a new log. If a replaced database is running again, stop it. " +
+        "If only the newest entries are missing and you accept their loss, stop all servers and move their data directories aside. See docs/operations/high-availability.md.",
       cause,
     });
   }

@@ -1,12 +1,14 @@
 /**
  * Manages the checkpoints in shared storage, which outlive any server. The leader writes them. The log is trimmed only up to
- * the second newest checkpoint, so one damaged checkpoint is harmless.
+ * the second newest checkpoint, so one damaged checkpoint is harmless. Only a `LogRepair` trims further.
  */
 
+import { reasonOf } from "@holdfast/protocol";
 import type { PackedBackup } from "@holdfast/storage/backup";
 import type { SharedFiles } from "@holdfast/storage/shared";
 
 import type { Clock } from "../base/clock.ts";
+import type { LogRepair } from "./log-repair.ts";
 
 const KEPT = 2;
 /**
@@ -88,30 +90,41 @@ export class SharedCheckpoints {
     return this.#positions.at(-1) ?? 0;
   }
 
-  async look(): Promise<void> {
+  /** Reads the list of checkpoints, and returns `newest`. */
+  async look(): Promise<number> {
     this.#positions = (await checkpointNames(this.#options.files)).map(positionOf).slice(-KEPT);
+    return this.newest;
   }
 
   /**
    * Starts writing periodic checkpoints. Call it when this server becomes the leader. The returned function stops the
-   * checkpoints, and aborts any that is in progress.
+   * checkpoints, and aborts any that is in progress. `repair` runs in the same loop, so only one checkpoint is written at a
+   * time.
    */
-  keep(subject: Checkpointed): () => void {
+  keep(subject: Checkpointed, repair?: LogRepair): () => void {
     let isOver = false;
     let stop = (): void => {};
     let loggedBefore = subject.loggedBytes;
+    const write = async (): Promise<number> => {
+      const before = subject.loggedBytes;
+      await this.#make(subject);
+      loggedBefore = before;
+      return this.newest;
+    };
     const goOn = async (): Promise<void> => {
       let waitMs = LOOK_MS;
+      if (repair !== undefined) await repair.check(subject.progress, () => this.look());
+      if (isOver) return;
       try {
-        const logged = subject.loggedBytes - loggedBefore;
-        if (this.#isDue(subject.progress, logged)) {
-          const before = subject.loggedBytes;
-          await this.#make(subject);
-          loggedBefore = before;
-        }
+        if (repair?.isIncomplete === true) await repair.repair(write);
+        else if (this.#isDue(subject.progress, subject.loggedBytes - loggedBefore)) await write();
       } catch (error) {
         waitMs = RETRY_MS;
-        if (!isOver) this.#options.onWarning(`The shared checkpoint could not be written: ${String(error)}`);
+        const failure =
+          repair?.isIncomplete === true
+            ? `The shared log could not be repaired: ${reasonOf(error)}`
+            : `The shared checkpoint could not be written: ${String(error)}`;
+        if (!isOver) this.#options.onWarning(failure);
       }
       if (!isOver) stop = this.#options.clock.after(waitMs, () => void goOn());
     };

@@ -11,6 +11,8 @@ import type { Usual } from "./usual.ts";
 /** The problem codes that are skipped here, because `unserved-calls.ts` reports them together with the affected calls. */
 const OF_CALLS = new Set(["deployment-unavailable", "version-unserved"]);
 const NOTICED_BY_CALLERS = new Set(["degraded", "failed", "outbox-unreachable", "subscription-failing"]);
+/** Callers do not notice this problem, but a crash of the leader would lose acknowledged work. */
+const RISKS_DATA = "shared-log-incomplete";
 /** Display names for the problem codes that are unclear in a title. */
 const PROBLEM_NAMES: Readonly<Record<string, string>> = {
   "certificate-ends": "certificate expiration",
@@ -47,7 +49,7 @@ export function findProblems({ now }: Survey, problems: readonly Problem[]): Fin
     .map((problem) => ({
       identity: problemIdentity(problem),
       kind: "server",
-      severity: NOTICED_BY_CALLERS.has(problem.code) ? "page" : "ticket",
+      severity: NOTICED_BY_CALLERS.has(problem.code) || problem.code === RISKS_DATA ? "page" : "ticket",
       since: now,
       title: `The server has a problem: ${PROBLEM_NAMES[problem.code] ?? problem.code.replaceAll("-", " ")}`,
       cause: short(problem.message),

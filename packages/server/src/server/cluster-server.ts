@@ -4,6 +4,7 @@
  */
 
 import { HoldfastError, type ClusterInfo } from "@holdfast/protocol";
+import { LogCorruptError, SHARED_LOG } from "@holdfast/storage";
 import { type EntryStore, SharedLog, type SharedFiles } from "@holdfast/storage/shared";
 
 import packageJson from "../../package.json" with { type: "json" };
@@ -24,6 +25,7 @@ import { forwarding, receiveForwarded } from "../cluster/forwarding.ts";
 import { noteEntry, requireLastEntry } from "../cluster/last-entry.ts";
 import { LeaderWatch } from "../cluster/leader-watch.ts";
 import { receiveCalls } from "../cluster/linked-calls.ts";
+import { LogRepair } from "../cluster/log-repair.ts";
 import { Member, type MemberState, type Standby } from "../cluster/member.ts";
 import { outOfReach, writerOf, type Node } from "../cluster/node.ts";
 import type { PartitionPeers } from "../cluster/partition-peers.ts";
@@ -53,7 +55,7 @@ import {
   type ServerOptions,
 } from "./running-server.ts";
 import { accessRules, adminHosts, serveEngine, type Handlers } from "./served-engine.ts";
-import { agreeOnSecret, joinUnpartitioned, openPatiently } from "./shared-partitions.ts";
+import { agreedValues, agreeOnSecret, joinUnpartitioned, openPatiently } from "./shared-partitions.ts";
 import { samplesOfServer, serveSamples } from "./sibling-samples.ts";
 import { openTls, type ListenerTls } from "./tls-settings.ts";
 import { spanExporterOf } from "./tracing-settings.ts";
@@ -67,6 +69,9 @@ export const EDITION = 4;
 const NOTE_MS = 1_000;
 /** How long a starting server waits to learn who the leader is. */
 const LEADER_MS = 5_000;
+const DAMAGE_ADVICE =
+  "The backend of the shared log has lost entries. If a leader is still running, keep it running, and restart this server after the leader has repaired the log. " +
+  "Otherwise, restore the log's backend, or restore a Holdfast backup into a new log. Keep the data directories until then. See docs/operations/high-availability.md";
 
 export async function startInCluster(options: ServerOptions, given: Prepared): Promise<RunningServer> {
   const begun = performance.now();
@@ -146,8 +151,11 @@ type Parts = {
   readonly listeners: Listeners;
 };
 
+/** What this server has agreed on with the other servers. */
+type Agreed = { readonly logId: string; readonly agreed: ReadonlyMap<string, Uint8Array> };
+
 class ClusterServer implements ClusterAccess {
-  readonly #parts: Parts & { readonly logId: string };
+  readonly #parts: Parts & Agreed;
   readonly #node: Node;
   readonly #files: SharedFiles;
   /** Aborts requests to the checkpoint store, which would otherwise be retried for minutes. */
@@ -166,6 +174,8 @@ class ClusterServer implements ClusterAccess {
   #serving: Handlers | undefined;
   #forwarding: Handlers | undefined;
   #engine: Engine | undefined;
+  /** Belongs to this server's most recent term as the leader. */
+  #repair: LogRepair | undefined;
   /** The current leader if this server cannot reach it, and otherwise undefined. */
   #silent: Node | undefined;
   /** The last log position that `#noteEntry` recorded. */
@@ -178,6 +188,7 @@ class ClusterServer implements ClusterAccess {
     const { prepared, entries, directory } = parts;
     const { values } = prepared.config;
     const { secret, logId } = await agreeOnSecret(entries, directory.path);
+    const agreed = await agreedValues(entries, secret);
     const { peers, shared } = parts.options.partition ?? {};
     const number = peers?.placement.partition;
     const host = values["cluster.host"] || entries.localAddress;
@@ -195,7 +206,7 @@ class ClusterServer implements ClusterAccess {
     opened.defer(() => listener.close());
     const client = opened.adopt(new PeerClient(peers?.secret ?? secret), (part) => part.close());
     const node = { name: directory.name, host, port: listener.port };
-    const made = new ClusterServer({ ...parts, logId }, node);
+    const made = new ClusterServer({ ...parts, logId, agreed }, node);
     holder.server = made;
     opened.defer(() => made.#spans?.close());
     opened.defer(() => made.#processMeter.close());
@@ -233,7 +244,7 @@ class ClusterServer implements ClusterAccess {
     return made;
   }
 
-  private constructor(parts: Parts & { readonly logId: string }, node: Node) {
+  private constructor(parts: Parts & Agreed, node: Node) {
     this.#parts = parts;
     this.#node = node;
     const { prepared, entries, options } = parts;
@@ -285,7 +296,10 @@ class ClusterServer implements ClusterAccess {
         writeRole(state);
       },
       onWarning: log.warn,
-      onFailed: (reason) => endFailed(options, log, reason),
+      onFailed: (reason) => {
+        if (isLogDamage(reason)) log.warn(DAMAGE_ADVICE);
+        endFailed(options, log, reason);
+      },
     });
     const isFit = (): boolean => this.#fitness.whyUnfit() === undefined;
     const own = { node, member: this.#member, roster: this.roster, isFit, takeOverMs, log };
@@ -478,8 +492,15 @@ class ClusterServer implements ClusterAccess {
   }
 
   #keepCheckpoints(engine: Engine): () => void {
-    const { values } = this.#parts.prepared.config;
-    return this.#checkpoints.keep({
+    const { prepared, entries, agreed } = this.#parts;
+    const { values } = prepared.config;
+    this.#repair = new LogRepair({
+      clock: systemClock,
+      entries,
+      values: agreed,
+      onWarning: prepared.log.warn,
+    });
+    const subject = {
       get progress() {
         return engine.progress;
       },
@@ -487,7 +508,8 @@ class ClusterServer implements ClusterAccess {
         return engine.loggedBytes;
       },
       backUp: () => backUp(engine, { rateMax: values["backup.rateMax"] }),
-    });
+    };
+    return this.#checkpoints.keep(subject, this.#repair);
   }
 
   info(): ClusterInfo {
@@ -518,7 +540,11 @@ class ClusterServer implements ClusterAccess {
   problems(): readonly Problem[] {
     const { name } = this.#node;
     const unfit = this.#fitness.whyUnfit();
-    return [...(unfit === undefined ? [] : [unfitProblem(name, unfit)]), ...this.roster.problems(name)];
+    return [
+      ...(unfit === undefined ? [] : [unfitProblem(name, unfit)]),
+      ...this.roster.problems(name),
+      ...(this.#repair?.problems() ?? []),
+    ];
   }
 
   measure(): readonly Sample[] {
@@ -532,6 +558,12 @@ class ClusterServer implements ClusterAccess {
       sample("holdfast_cluster_checkpoint_behind_entries", position - checkpointPosition),
     ];
   }
+}
+
+/** Returns true if damage to the shared log caused the error. */
+function isLogDamage(error: unknown): boolean {
+  if (error instanceof LogCorruptError) return error.report.file === SHARED_LOG;
+  return error instanceof Error && isLogDamage(error.cause);
 }
 
 function processorMs(): number {

@@ -91,6 +91,7 @@ export function reporting(entries: EntryStore): EntryStore {
   return {
     localAddress: entries.localAddress,
     range: () => reached(entries.range()),
+    hasGaps: () => reached(entries.hasGaps()),
     beginAt: (position) => reached(entries.beginAt(position)),
     put: (position, bytes) => reached(entries.put(position, bytes)),
     read: (from) => reached(entries.read(from)),

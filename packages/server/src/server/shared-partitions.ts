@@ -21,6 +21,7 @@ const RETRY_MS = 500;
 /** The name of the agreed value that `log copy` sets when all partitions have arrived. */
 export const COPIED = "is copied";
 const SECRET = "secret of the servers";
+const IDENTITY = "identity.pem";
 const RESTORE_HINT =
   "Replace the main log and the logs of all partitions with a backup from one point in time, or restore a Holdfast backup.";
 /** The generation of the directories that hold copies of shared logs. New local logs start at 1. */
@@ -62,7 +63,7 @@ async function agreeOnIdentity(entries: EntryStore, directory: string): Promise<
   const path = identityKeyPath(directory);
   identityKey(path); // Creates the key if it is missing.
   const own = readFileSync(path);
-  const agreed = await entries.agree("identity.pem", own);
+  const agreed = await entries.agree(IDENTITY, own);
   if (!own.equals(agreed)) writeFileSync(path, agreed, { mode: FILE_MODE });
 }
 
@@ -75,6 +76,16 @@ export async function agreeOnSecret(
   const logId = idOf(secret);
   requireCopyOf(logId, directory);
   return { secret, logId };
+}
+
+/** Returns the agreed values that every server needs from this log. The log of a partition has no identity key. */
+export async function agreedValues(
+  entries: EntryStore,
+  secret: Uint8Array,
+): Promise<Map<string, Uint8Array>> {
+  const values = new Map([[SECRET, secret]]);
+  const identity = await reached(entries.recall(IDENTITY));
+  return identity === undefined ? values : values.set(IDENTITY, identity);
 }
 
 function idOf(secret: Uint8Array): string {

@@ -112,6 +112,7 @@ export function testEntryStore(name: string, factory: () => Promise<EntriesUnder
       assert.deepEqual(await store.range(), { first: 13, last: 20 });
       const other = await system.open();
       assert.deepEqual(await positionsFrom(other, 1), sequence(13, 20));
+      assert.equal(await other.hasGaps(), false);
       // A duplicate of an old request may arrive even after its position was trimmed.
       assert.equal(await store.put(1, bytesOf(1)), "refused");
       assert.equal(await store.put(12, bytesOf(12)), "refused");
@@ -128,7 +129,9 @@ export function testEntryStore(name: string, factory: () => Promise<EntriesUnder
       assert.deepEqual(await store.range(), { first: 1_000_001, last: 1_000_000 });
       const other = await system.open();
       assert.equal(await other.put(1, bytesOf(1)), "refused");
+      assert.equal(await other.hasGaps(), false);
       assert.equal(await other.put(1_000_001, bytesOf(1)), "stored");
+      assert.equal(await other.hasGaps(), false);
       await other.beginAt(5);
       assert.deepEqual(await other.range(), { first: 1_000_001, last: 1_000_001 });
       assert.equal(await store.put(1_000_002, bytesOf(1)), "stored");

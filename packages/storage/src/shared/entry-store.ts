@@ -38,6 +38,8 @@ export interface EntryStore {
   /** The space available for entries, in bytes. Undefined if only the disks limit it. */
   readonly bytesMax?: number | undefined;
   range(): Promise<EntryRange>;
+  /** Returns true if entries inside `range` are missing, for example because an operator deleted them. It may scan the log. */
+  hasGaps(): Promise<boolean>;
   /** Sets the position of the first entry, for a log that continues another one. Has no effect once an entry has been stored. */
   beginAt(position: number): Promise<void>;
   /** Stores an entry. The very first entry must be stored at `EntryRange.first`. */

@@ -77,6 +77,11 @@ export class MemoryEntries implements EntryStore {
     });
   }
 
+  /** The stored entries are always consecutive. */
+  hasGaps(): Promise<boolean> {
+    return this.#carry(() => false);
+  }
+
   beginAt(position: number): Promise<void> {
     const memory = this.#memory;
     return this.#carry(() => {

@@ -1,0 +1,80 @@
+/** Starts each backend of a shared log, with the operations by which an operator can damage a log. */
+
+import { natsProgram, NatsServers, postgresPrograms, PostgresServer } from "@holdfast/testkit";
+import { lacksMysql, MysqlPair } from "@holdfast/testkit/mysql-pair";
+
+import { streamAdmin } from "../../../log-nats/src/testing/stream-admin.ts";
+
+export type LogBackend = {
+  url(log: string): string;
+  /** Returns the names of all tables or streams. */
+  objects(): Promise<readonly string[]>;
+  /** Removes the tables or streams of a log. */
+  drop(log: string): Promise<unknown>;
+  removeEntries(log: string, which: "all" | "oldest" | "one"): Promise<unknown>;
+  /** Removes the agreed values and the checkpoints. */
+  removeFiles(log: string): Promise<unknown>;
+};
+
+type Backend = {
+  readonly name: string;
+  readonly skip: string | false;
+  start(opened: AsyncDisposableStack): Promise<LogBackend>;
+};
+
+const CONDITIONS = { all: "true", oldest: "position < 4", one: "position = 3" };
+
+export const LOG_BACKENDS: readonly Backend[] = [
+  {
+    name: "PostgreSQL",
+    skip: postgresPrograms() === undefined && "needs PostgreSQL",
+    async start(opened) {
+      const server = opened.adopt(await PostgresServer.start(), (each) => each.stop());
+      const query = async (text: string) => server.query(text);
+      return {
+        url: (log) => server.url(log),
+        objects: () => query("SELECT schemaname || '.' || tablename FROM pg_tables ORDER BY 1"),
+        drop: (log) => query(`DROP SCHEMA ${log} CASCADE`),
+        removeEntries: (log, which) => query(`DELETE FROM ${log}.entry WHERE ${CONDITIONS[which]}`),
+        removeFiles: (log) => query(`TRUNCATE ${log}.value, ${log}.file, ${log}.file_part`),
+      };
+    },
+  },
+  {
+    name: "MariaDB",
+    skip: lacksMysql("MariaDB") ?? false,
+    async start(opened) {
+      const pair = opened.use(await MysqlPair.start("MariaDB"));
+      const query = (text: string) => pair.primary.query(text);
+      const forTables = async (statement: string, log: string, tables: readonly string[]) => {
+        for (const table of tables) await query(`${statement} holdfast.${log}_${table}`);
+      };
+      return {
+        url: (log) => pair.url(`prefix=${log}`),
+        objects: async () =>
+          ((await query("SHOW TABLES IN holdfast")) as object[]).flatMap((row) => Object.values(row)),
+        drop: (log) =>
+          forTables("DROP TABLE", log, ["entry", "entry_part", "value", "file", "file_part", "proof"]),
+        removeEntries: (log, which) => query(`DELETE FROM holdfast.${log}_entry WHERE ${CONDITIONS[which]}`),
+        removeFiles: (log) => forTables("DELETE FROM", log, ["value", "file", "file_part"]),
+      };
+    },
+  },
+  {
+    name: "NATS JetStream",
+    skip: natsProgram() === undefined && "needs nats-server",
+    async start(opened) {
+      const servers = opened.adopt(await NatsServers.start(1), (each) => each.stop());
+      const { streams } = opened.use(await streamAdmin(servers.hosts));
+      return {
+        url: (log) => servers.url(log),
+        objects: () => streams.names().next(),
+        drop: (log) => Promise.all([streams.delete(`${log}-entries`), streams.delete(`${log}-files`)]),
+        // The stream denies the deletion of single messages, so only its oldest entries can be removed.
+        removeEntries: (log, which) =>
+          streams.purge(`${log}-entries`, which === "all" ? undefined : { seq: which === "one" ? 2 : 4 }),
+        removeFiles: (log) => streams.purge(`${log}-files`),
+      };
+    },
+  },
+];

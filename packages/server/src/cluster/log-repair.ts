@@ -1,0 +1,102 @@
+/**
+ * Detects and repairs data that was removed from the backend of a shared log. The leader never reads old entries, so it would
+ * otherwise keep acknowledging work that no other server can recover. The leader has the whole state, so a new checkpoint
+ * replaces any missing entry or checkpoint.
+ */
+
+import { reasonOf } from "@holdfast/protocol";
+import type { EntryStore } from "@holdfast/storage/shared";
+
+import type { Problem } from "../admin/problems.ts";
+import type { Clock } from "../base/clock.ts";
+
+/** The interval between successful checks, in ms. */
+const CHECK_MS = 10_000;
+/** The number of consecutive failed checks after which the failure is reported. */
+const FAILURES_MAX = 10;
+const NEXT_ACTION =
+  "keep the leader running, create a backup with holdfast backup, and restore it into a new log (docs/operations/backup.md)";
+
+export type LogRepairOptions = {
+  readonly clock: Clock;
+  readonly entries: EntryStore;
+  /** The agreed values that this server uses, by name. */
+  readonly values: ReadonlyMap<string, Uint8Array>;
+  readonly onWarning: (message: string) => void;
+};
+
+/** Returns the position of the newest checkpoint, or 0 if there is none. */
+type GetCheckpoint = () => Promise<number>;
+
+/** One instance serves one term of a leader. */
+export class LogRepair {
+  readonly #options: LogRepairOptions;
+  #checkAt = 0;
+  #isIncomplete = false;
+  #failed: { readonly count: number; readonly position: number; readonly reason: string } | undefined;
+
+  constructor(options: LogRepairOptions) {
+    this.#options = options;
+  }
+
+  /** True from the detection of a loss until its repair. */
+  get isIncomplete(): boolean {
+    return this.#isIncomplete;
+  }
+
+  /** Checks the log if a check is due. `position` is the position up to which the log is durable. Never rejects. */
+  async check(position: number, findCheckpoint: GetCheckpoint): Promise<void> {
+    const { clock } = this.#options;
+    if (this.#isIncomplete || clock.elapsed() < this.#checkAt) return;
+    try {
+      this.#isIncomplete = await this.#hasLoss(findCheckpoint);
+      this.#failed = undefined;
+      this.#checkAt = clock.elapsed() + CHECK_MS;
+    } catch (error) {
+      // A failure counts only if the log still accepts entries. Otherwise the backend is unavailable, which is reported already.
+      if (position !== this.#failed?.position)
+        this.#failed = { count: (this.#failed?.count ?? 0) + 1, position, reason: reasonOf(error) };
+    }
+  }
+
+  async #hasLoss(findCheckpoint: GetCheckpoint): Promise<boolean> {
+    const { entries, values } = this.#options;
+    if (await entries.hasGaps()) return true;
+    for (const [name, value] of values) if (!isSame(await entries.recall(name), value)) return true;
+    // Read the range first, because a newer checkpoint allows a later trim.
+    const { first } = await entries.range();
+    return first > (await findCheckpoint()) + 1;
+  }
+
+  /** Restores the agreed values, and replaces all entries so far with a checkpoint. */
+  async repair(writeCheckpoint: GetCheckpoint): Promise<void> {
+    const { entries, values, onWarning } = this.#options;
+    for (const [name, value] of values)
+      if (!isSame(await entries.agree(name, value), value))
+        throw new Error("its keys were removed, and another server has stored different keys");
+    // Without the trim, a new server would try to read the missing entries instead of loading the checkpoint.
+    await entries.trim(await writeCheckpoint());
+    this.#isIncomplete = false;
+    onWarning(
+      "The shared log was repaired, because entries, checkpoints or keys had been removed from its backend. Find out what removed them",
+    );
+  }
+
+  problems(): readonly Problem[] {
+    if (this.#isIncomplete) {
+      const message =
+        "The shared log has lost data that a failover or a restart needs, and the leader is trying to repair it. " +
+        `If this problem persists, ${NEXT_ACTION}`;
+      return [{ code: "shared-log-incomplete", message }];
+    }
+    if (this.#failed === undefined || this.#failed.count < FAILURES_MAX) return [];
+    const message =
+      `The leader cannot verify that the shared log is complete: ${this.#failed.reason}. ` +
+      `If a table or stream of the log was deleted, ${NEXT_ACTION}`;
+    return [{ code: "shared-log-unverified", message }];
+  }
+}
+
+function isSame(stored: Uint8Array | undefined, value: Uint8Array): boolean {
+  return stored !== undefined && Buffer.compare(stored, value) === 0;
+}
