@@ -78,6 +78,39 @@ it("repeats an interrupted copy into a shared log, with the changes made since t
   assert.deepEqual(await increment(t, folder.file("back")), [3, 3]);
 });
 
+it("completes a copy whose claim arrives late, even after an attempt at another address", async (t) => {
+  const { folder, source, options, lead } = await prepare(t);
+  let deliver;
+  const delaying = async (url, partition) =>
+    Object.assign(await options(source).open(url, partition), {
+      async put(...entry) {
+        deliver = () => MemoryEntries.prototype.put.apply(this, entry);
+        throw new Error("timed out");
+      },
+    });
+  await assert.rejects(copyToShared({ ...options(source), open: delaying }), /timed out/);
+  const other = new EntryMemory();
+  const openOther = async (_url, partition) =>
+    partition === undefined ? new MemoryEntries(other) : assert.fail("interrupted");
+  await assert.rejects(copyToShared({ ...options(source), open: openOther }), /interrupted/);
+  assert.equal(await deliver(), "stored");
+  await copyToShared(options(source));
+  await lead();
+  await copyToDirectory(options(folder.file("back")));
+  assert.deepEqual(await increment(t, folder.file("back")), [2, 2]);
+});
+
+it("does not finish an abandoned copy after the directory has moved to another address", async (t) => {
+  const { source, logs, options } = await prepare(t);
+  logs[1].isStandbyAway = true;
+  await assert.rejects(copyToShared(options(source)), { name: "LogUnreachableError" });
+  const others = [new EntryMemory(), new EntryMemory(), new EntryMemory()];
+  const crashing = async (request) => (hasMoved(source) ? assert.fail("crashed") : request());
+  const open = async (_url, partition = 2) => new MemoryEntries(others[partition], crashing);
+  await assert.rejects(copyToShared({ ...options(source), open }), /crashed/);
+  await assert.rejects(copyToShared(options(source)), { name: "DirectoryMovedError" });
+});
+
 it("does not remove the checkpoint of another log when a copy is repeated", async (t) => {
   const { source, logs, options } = await prepare(t);
   logs[1].files.set("foreign", []);

@@ -3,7 +3,7 @@
  * need no common moment, because the source never runs again.
  */
 
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 
@@ -18,7 +18,13 @@ import {
   type StoredLayout,
 } from "@holdfast/storage/data-directory";
 import { lockDirectory, NodeDisk } from "@holdfast/storage/internals";
-import { type EntryStore, type PartitionMarker, putMarker, readMarker } from "@holdfast/storage/shared";
+import {
+  type EntryStore,
+  newMarkerId,
+  type PartitionMarker,
+  putMarker,
+  readMarker,
+} from "@holdfast/storage/shared";
 
 import { identityKeyPath } from "../invoker/identity-key.ts";
 import {
@@ -35,7 +41,10 @@ import { COPIED, requireNoOrphans, requirePartitionLogs, SHARED_GENERATION } fro
 export type { Copied, CopyOptions };
 
 const FILE = { mode: 0o600, flush: true };
-/** These files contain the ID of the shared log, so that an interrupted copy can resume. A complete copy removes its file. */
+/**
+ * These files contain the IDs of shared logs, one on each line, so that an interrupted copy can resume. The last line belongs to
+ * the most recent attempt. A complete copy removes its file.
+ */
 const [EXPORT_FILE, IMPORT_FILE] = ["copying-to-log", "copying-from-log"];
 const GENERATION = 1;
 
@@ -71,20 +80,29 @@ export async function copyToShared(options: CopyOptions): Promise<Copied> {
   return sumOf(copies, layout.count);
 }
 
-/** Returns the ID of the new shared log, or of the one that an interrupted copy of this directory has left incomplete. */
+/**
+ * Returns the ID of the new shared log, or of the one that an interrupted copy of this directory has left incomplete. The ID
+ * is recorded in the directory before the backend can store it, so a repeated copy always recognizes its own marker.
+ */
 async function claimAddress(base: EntryStore, directory: string, layout: Layout): Promise<string> {
-  const left = await readMarker(base);
+  const path = join(directory, EXPORT_FILE);
+  const record = (id: string): string => {
+    appendFileSync(path, `\n${id}`, FILE);
+    new NodeDisk().syncDirectory(directory);
+    return id;
+  };
+  const marker =
+    (await readMarker(base)) ??
+    (await putMarker(base, layout, true, record(newMarkerId()))) ??
+    (await readMarker(base));
   if (
-    left?.isCopy === true &&
-    isClaimed(join(directory, EXPORT_FILE), left) &&
-    isDeepStrictEqual(left.layout, layout) &&
-    (await base.recall(COPIED)) === undefined
+    marker?.isCopy !== true ||
+    !claimsIn(path).includes(marker.id) ||
+    !isDeepStrictEqual(marker.layout, layout) ||
+    (await base.recall(COPIED)) !== undefined
   )
-    return left.id;
-  const marker = await putMarker(base, layout, true);
-  if (marker === undefined) throw logExists();
-  writeFileSync(join(directory, EXPORT_FILE), marker.id, FILE);
-  return marker.id;
+    throw logExists();
+  return record(marker.id);
 }
 
 /**
@@ -170,8 +188,13 @@ async function copyPartitions(
   return sumOf(copies, layout.count);
 }
 
+function claimsIn(path: string): readonly string[] {
+  return existsSync(path) ? readFileSync(path, "utf8").split("\n") : [];
+}
+
+/** Returns true if the most recent attempt used the log with this marker. */
 function isClaimed(path: string, marker: PartitionMarker | undefined): boolean {
-  return existsSync(path) && readFileSync(path, "utf8") === marker?.id;
+  return marker !== undefined && claimsIn(path).at(-1) === marker.id;
 }
 
 function sumOf(copies: readonly Copied[], partitions: number): Copied {

@@ -2,6 +2,6 @@
 export type { EntryRange, EntryStore, PutOutcome, SharedFiles, StoredEntry } from "./entry-store.ts";
 export { decodeEntry, NO_MARK_BYTES } from "./entry.ts";
 export { EntryMemory, MemoryEntries, type Carry } from "./memory-entries.ts";
-export { putMarker, readMarker, type PartitionMarker } from "./partition-marker.ts";
+export { newMarkerId, putMarker, readMarker, type PartitionMarker } from "./partition-marker.ts";
 export { partsOf } from "./parts-of.ts";
 export { LogMovedError, SharedLog } from "./shared-log.ts";

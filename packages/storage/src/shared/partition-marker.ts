@@ -30,13 +30,18 @@ export async function readMarker(store: EntryStore): Promise<PartitionMarker | u
   return edition === EDITION ? (JSON.parse(Buffer.from(payload).toString()) as PartitionMarker) : undefined;
 }
 
+export function newMarkerId(): string {
+  return randomBytes(8).toString("hex");
+}
+
 /** Returns the stored marker, or undefined if the log already had an entry. */
 export async function putMarker(
   store: EntryStore,
   layout: Layout,
   isCopy: boolean,
+  id: string = newMarkerId(),
 ): Promise<PartitionMarker | undefined> {
-  const marker = { id: randomBytes(8).toString("hex"), layout, isCopy };
+  const marker = { id, layout, isCopy };
   const { bytes } = encodeEntry({
     kind: "moved",
     edition: EDITION,
