@@ -14,6 +14,7 @@ import {
 } from "@holdfast/testkit";
 import { z } from "zod";
 
+import { openEntries } from "../../server/src/server/shared-log-system.ts";
 import { served } from "./testing/command-harness.ts";
 
 const counter = object("counter", {
@@ -151,3 +152,27 @@ test("a server does not create a new main log for existing partitions", { skip }
   postgres.query("DROP SCHEMA orphans CASCADE; ALTER SCHEMA aside RENAME TO orphans");
   await (await start("after", "orphans")).stop();
 });
+
+test(
+  "a server with one partition that loses the race for a new log is told the number",
+  { skip },
+  async () => {
+    await (await start("winner", "winner")).stop();
+    // Each trigger stores the winner's entry during the start: before the log is opened, or before the first append.
+    for (const [table, condition, row] of [
+      ["value", "NEW.name = 'secret of the servers'", "NEW"],
+      ["entry", "pg_trigger_depth() = 0", "NULL"],
+    ]) {
+      const schema = `race_${table}`;
+      await (await openEntries(postgres.url(schema))).close();
+      postgres.query(`CREATE FUNCTION ${schema}.win() RETURNS trigger LANGUAGE plpgsql AS
+        'BEGIN INSERT INTO ${schema}.entry SELECT * FROM winner.entry ON CONFLICT DO NOTHING; RETURN ${row}; END';
+      CREATE TRIGGER win BEFORE INSERT ON ${schema}.${table} FOR EACH ROW WHEN (${condition}) EXECUTE FUNCTION ${schema}.win()`);
+      await refuses(
+        start(schema, schema, { "partitions.count": 1 }),
+        /"config-invalid".*has 2 partitions, but the settings specify 1.*--partitions 2/,
+      );
+      await (await start(schema, schema)).stop();
+    }
+  },
+);

@@ -55,7 +55,13 @@ import {
   type ServerOptions,
 } from "./running-server.ts";
 import { accessRules, adminHosts, serveEngine, type Handlers } from "./served-engine.ts";
-import { agreedValues, agreeOnSecret, joinUnpartitioned, openPatiently } from "./shared-partitions.ts";
+import {
+  agreedValues,
+  agreeOnSecret,
+  joinUnpartitioned,
+  openPatiently,
+  partitionConflict,
+} from "./shared-partitions.ts";
 import { samplesOfServer, serveSamples } from "./sibling-samples.ts";
 import { openTls, type ListenerTls } from "./tls-settings.ts";
 import { spanExporterOf } from "./tracing-settings.ts";
@@ -182,6 +188,8 @@ class ClusterServer implements ClusterAccess {
   #noted = 0;
   /** The backend's warning when `#noteCaution` last ran. */
   #caution: string | undefined;
+  /** Makes `open` reject. Undefined once the server has started. */
+  #rejectStart: ((reason: Error) => void) | undefined;
 
   /** Resolves when this server has become the leader or a follower. */
   static async open(parts: Parts, opened: AsyncDisposableStack): Promise<ClusterServer> {
@@ -238,9 +246,13 @@ class ClusterServer implements ClusterAccess {
       made.#noteCaution();
     }, NOTE_MS).unref();
     opened.defer(() => clearInterval(noting));
-    await made.#member.start();
+    await made.#member.start().catch(async (error: unknown) => {
+      throw (await made.#lostRace()) ?? error;
+    });
+    const rejected = new Promise<never>((_, reject) => (made.#rejectStart = reject));
     // The first server becomes the leader almost immediately, as does a server that finds the leader dead.
-    await made.#watch.next(LEADER_MS);
+    await Promise.race([made.#watch.next(LEADER_MS), rejected]);
+    made.#rejectStart = undefined;
     return made;
   }
 
@@ -296,15 +308,29 @@ class ClusterServer implements ClusterAccess {
         writeRole(state);
       },
       onWarning: log.warn,
-      onFailed: (reason) => {
-        if (isLogDamage(reason)) log.warn(DAMAGE_ADVICE);
-        endFailed(options, log, reason);
-      },
+      onFailed: (reason) => void this.#fail(reason),
     });
     const isFit = (): boolean => this.#fitness.whyUnfit() === undefined;
     const own = { node, member: this.#member, roster: this.roster, isFit, takeOverMs, log };
     this.partition = ClusterPartition.of(options.partition, own);
     parts.listeners.engine = { health: () => healthOf(this.#member.state, this.#engine, this.#silent) };
+  }
+
+  /**
+   * Returns an error if a server with several partitions stored the first entry after this server had found the log empty.
+   * `SharedLog` reports that entry as one from a newer version.
+   */
+  async #lostRace(): Promise<Error | undefined> {
+    return await partitionConflict(this.#parts.entries).catch(() => undefined);
+  }
+
+  async #fail(reason: Error): Promise<void> {
+    const { options, prepared } = this.#parts;
+    // A server that has seen a leader cannot have lost the race, and must stop without a delay.
+    const conflict = this.#member.state.epoch === 0 ? await this.#lostRace() : undefined;
+    if (isLogDamage(reason)) prepared.log.warn(DAMAGE_ADVICE);
+    if (conflict !== undefined && this.#rejectStart !== undefined) this.#rejectStart(conflict);
+    else endFailed(options, prepared.log, conflict ?? reason);
   }
 
   get part(): ClusterPart {

@@ -115,9 +115,15 @@ export async function requirePartitionLogs(
 
 /** Prepares a server that has one partition. */
 export async function joinUnpartitioned(entries: EntryStore, directory: string): Promise<void> {
-  const marker = await readMarker(entries);
-  if (marker !== undefined) throw otherCount(marker.layout.count, 1);
+  const conflict = await partitionConflict(entries);
+  if (conflict !== undefined) throw conflict;
   await agreeOnIdentity(entries, directory);
+}
+
+/** Returns the error for a server with one partition, if the log has several. */
+export async function partitionConflict(entries: EntryStore): Promise<HoldfastError | undefined> {
+  const marker = await readMarker(entries);
+  return marker && otherCount(marker.layout.count, 1);
 }
 
 /** Prepares a server that has several partitions. The first server determines the layout. */
