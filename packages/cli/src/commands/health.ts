@@ -1,4 +1,4 @@
-import { incidentCountsText, pauseLine, shownBytes, type HealthInfo } from "@holdfast/protocol";
+import { counted, incidentCountsText, pauseLine, shownBytes, type HealthInfo } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -37,19 +37,32 @@ export const health: Command = defineCommand({
     }
     const info = await admin.health(options.counts ? { counts: true } : {});
     out.result(info, () => show(info, out));
-    const isWell = info.status === "ok" && info.problems.length === 0;
-    return isWell ? ExitCode.ok : ExitCode.failed;
+    return isHealthy(info) ? ExitCode.ok : ExitCode.failed;
   },
 });
 
+function isHealthy({ status, problems }: HealthInfo): boolean {
+  return status === "ok" && problems.length === 0;
+}
+
+/** The report's `status` ignores problems outside the server, but the exit code does not. */
+function statusText({ status, problems }: HealthInfo): string {
+  return status === "ok" && problems.length > 0
+    ? `running, with ${counted(problems.length, "problem")}`
+    : status;
+}
+
 function show(info: HealthInfo, out: Output): void {
-  const { status, startedAt, runningAttempts, deployments, memory, disk, invocations, partitions } = info;
+  const { startedAt, runningAttempts, deployments, memory, disk, invocations, partitions } = info;
   const incidents = incidentCountsText(info.incidents);
   const incidentStyle = info.incidents?.urgent === 0 ? "yellow" : "red";
   out.fields([
     [
       "Status",
-      { text: status, style: status !== "ok" ? "red" : incidents === undefined ? "green" : "yellow" },
+      {
+        text: statusText(info),
+        style: !isHealthy(info) ? "red" : incidents === undefined ? "green" : "yellow",
+      },
     ],
     [
       "Incidents",

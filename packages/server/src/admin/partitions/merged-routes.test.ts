@@ -183,3 +183,21 @@ it("reports a partition that does not respond, and never omits it silently", asy
   );
   assert.ok(lines.includes('holdfast_partition_outbox_messages{to="2",partition="1"} 1'));
 });
+
+it("is degraded while a partition cannot deliver its messages", async (t) => {
+  const { get, servers } = await partitionedAdmin(t, [box]);
+  const { engine } = servers[1];
+  const [outbox] = engine.links.outboxes();
+  let state = {};
+  t.mock.method(engine.links, "outboxes", () => [{ ...outbox, to: 0, oldestSentAt: 0, ...state }]);
+  for (const [change, status, codes] of [
+    [{ hasDiverged: true }, "degraded", ["partition-link-diverged"]],
+    [{ oldestSentAt: engine.now() - 60_000 }, "degraded", ["partition-outbox-stuck"]],
+    [{}, "ok", []],
+  ]) {
+    state = change;
+    const health = await get("/health");
+    const found = health.problems.map(({ code }) => code).filter((code) => code.startsWith("partition-"));
+    assert.deepEqual([health.status, found], [status, codes]);
+  }
+});

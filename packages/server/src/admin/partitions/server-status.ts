@@ -14,6 +14,8 @@ export const HEALTH: Procedure<undefined, OwnHealth> = { name: "admin.health" };
 export const SAMPLES: Procedure<undefined, readonly Sample[]> = { name: "admin.samples" };
 
 const UNAVAILABLE = "partition-unavailable";
+/** Work between two partitions stalls while one of these problems lasts, so the server itself is degraded. */
+const LINK_PROBLEMS = new Set(["partition-link-diverged", "partition-outbox-stuck"]);
 const NO_POSITIONS = { appliedPosition: 0, durablePosition: 0, checkpointPosition: 0 };
 
 /** `own` is the report of partition 0, which has the fields that concern the whole server. */
@@ -22,7 +24,10 @@ export async function healthOfAll(partitions: PartitionCalls, own: HealthInfo): 
   const reports = results.map((result) => (result.status === "fulfilled" ? result.value : undefined));
   const infos = reports.flatMap((report) => report?.info ?? []);
   const disks = infos.flatMap(({ disk }) => disk ?? []);
-  const isWell = reports.every((report) => report?.info.status === "ok");
+  const isWell = reports.every(
+    (report) =>
+      report?.info.status === "ok" && !report.info.problems.some(({ code }) => LINK_PROBLEMS.has(code)),
+  );
   const disk = {
     usedBytes: sumOf(disks, ({ usedBytes }) => usedBytes),
     logBytes: sumOf(disks, ({ logBytes }) => logBytes),

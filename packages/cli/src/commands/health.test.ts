@@ -1,0 +1,24 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { service } from "@holdfast/sdk";
+
+import { QueryHarness } from "../../../server/src/query/testing/query-harness.ts";
+import { runHere } from "../testing/run-here.ts";
+
+test("the printed status is ok only if the exit code is 0", async (t) => {
+  const { server } = await QueryHarness.start(t, [service("mail", { send: async () => "sent" })]);
+  const run = (...words) => runHere(["health", "--admin-url", server.adminUrl, ...words]);
+  const healthy = await run();
+  assert.equal(healthy.code, 0);
+  assert.match(healthy.stdout, /^Status +ok\n/);
+
+  const health = server.engine.health();
+  t.mock.method(server.engine, "health", () => ({ ...health, clockAheadMs: 120_000 }));
+  const { code, stdout } = await run();
+  assert.equal(code, 1);
+  assert.match(stdout, /^Status +running, with 1 problem\n/);
+  // Programs rely on a `status` that ignores problems outside the server.
+  const { status, problems } = JSON.parse((await run("--json")).stdout);
+  assert.deepEqual([status, problems.length], ["ok", 1]);
+});
