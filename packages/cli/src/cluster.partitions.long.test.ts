@@ -149,7 +149,7 @@ test("a server does not create a new main log for existing partitions", { skip }
   await (await start("before", "orphans")).stop();
   postgres.query("ALTER SCHEMA orphans RENAME TO aside");
   await refuses(start("after", "orphans", { "partitions.count": 3 }), /main log at this address is missing/);
-  postgres.query("DROP SCHEMA orphans CASCADE; ALTER SCHEMA aside RENAME TO orphans");
+  postgres.query("ALTER SCHEMA aside RENAME TO orphans");
   await (await start("after", "orphans")).stop();
 });
 

@@ -12,7 +12,14 @@
 
 import { hash } from "node:crypto";
 
-import type { EntryRange, EntryStore, PutOutcome, SharedFiles, StoredEntry } from "@holdfast/storage/shared";
+import type {
+  EntryRange,
+  EntryStore,
+  InspectLogs,
+  PutOutcome,
+  SharedFiles,
+  StoredEntry,
+} from "@holdfast/storage/shared";
 
 import { readAddress } from "./address.ts";
 import { Connection, LARGE_MS } from "./connection.ts";
@@ -20,7 +27,7 @@ import { DISK_FULL, DUPLICATE_KEY, NULL_VALUE, numberOf, TABLE_FULL } from "./er
 import { IS_WRITABLE, type PrimarySession, type Row } from "./primary-session.ts";
 import { loadDriver } from "./session.ts";
 import { filesIn } from "./shared-files.ts";
-import { createTables, PART_BYTES, tablesOf, type Tables } from "./tables.ts";
+import { createTables, PART_BYTES, suffixesOf, tablesOf, type Tables } from "./tables.ts";
 
 const OPTIONS = ["prefix=NAME", "replication=required", "replication=optional"];
 /** The name of the value that holds the position of the first entry. */
@@ -34,9 +41,14 @@ const [DELETED_ENTRIES_MAX, DELETED_PARTS_MAX] = [200, 2];
  * Connects to the database, and creates the tables if they do not exist. Rejects with the code ERR_MODULE_NOT_FOUND if the
  * driver is not installed. `suffix` extends the prefix of the tables.
  */
-export async function openMysqlEntries(address: string, suffix = ""): Promise<EntryStore> {
+export async function openMysqlEntries(
+  address: string,
+  suffix = "",
+  inspect?: InspectLogs,
+): Promise<EntryStore> {
   const { servers, options } = readAddress(address, OPTIONS);
-  const tables = tablesOf((options.get("prefix") ?? "holdfast") + suffix);
+  const prefix = (options.get("prefix") ?? "holdfast") + suffix;
+  const tables = tablesOf(prefix);
   // Several hosts mean that a failover is expected.
   const replication = options.get("replication") ?? (servers.length > 1 ? "required" : "optional");
   if (replication !== "required" && replication !== "optional")
@@ -48,7 +60,7 @@ export async function openMysqlEntries(address: string, suffix = ""): Promise<En
     (onCaution) =>
       new Connection({ driver, needsReplica: replication === "required", proof, onCaution }, servers),
   );
-  await store.open().catch(async (error: unknown) => {
+  await store.open(prefix, inspect).catch(async (error: unknown) => {
     await store.close();
     throw error;
   });
@@ -77,8 +89,9 @@ class MysqlEntries implements EntryStore {
     return this.#writer.localAddress;
   }
 
-  open(): Promise<void> {
+  open(prefix: string, inspect: InspectLogs | undefined): Promise<void> {
     return this.#writer.run(async (session) => {
+      if (inspect !== undefined) inspect(await suffixesOf(session, prefix));
       await createTables(session, this.#tables);
       // Fail now instead of at the first trim if the user cannot delete. A write that changes nothing also makes a proof.
       await session.write(`DELETE FROM ${this.#tables.entry} WHERE position < 0`, []);

@@ -31,6 +31,16 @@ export function tablesOf(prefix: string): Tables {
   return Object.fromEntries(Object.keys(COLUMNS).map((name) => [name, `${prefix}_${name}`])) as Tables;
 }
 
+/** Lists logs for `InspectLogs`. The result omits tables on which the user has no privilege. */
+export async function suffixesOf(session: PrimarySession, prefix: string): Promise<readonly string[]> {
+  const rows = await session.select(
+    `SELECT table_name FROM information_schema.tables
+     WHERE table_schema = DATABASE() AND table_name LIKE '${prefix}%entry' AND table_comment = '${COMMENT}'`,
+    [],
+  );
+  return rows.flatMap(([table]) => new RegExp(`^${prefix}(.*)_entry$`).exec(String(table))?.[1] ?? []);
+}
+
 /** Creates the missing tables. MySQL commits each one separately, so another server may have created only some of them. */
 export async function createTables(session: PrimarySession, tables: Tables): Promise<void> {
   const rows = await session.select(

@@ -146,6 +146,15 @@ export class Connection {
     });
   }
 
+  /** Returns the names of the streams that have a matching subject. */
+  streamsWith(subject: string): Promise<readonly string[]> {
+    return this.#ask(async () => {
+      const names: string[] = [];
+      for await (const name of this.#manager.streams.names(subject)) names.push(name);
+      return names;
+    });
+  }
+
   async purge(stream: string, what: PurgeOpts): Promise<void> {
     await this.#ask(() => this.#manager.streams.purge(stream, what));
   }

@@ -7,7 +7,14 @@ import { hash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { LogCorruptError, SHARED_LOG } from "@holdfast/storage";
-import type { EntryRange, EntryStore, PutOutcome, SharedFiles, StoredEntry } from "@holdfast/storage/shared";
+import type {
+  EntryRange,
+  EntryStore,
+  InspectLogs,
+  PutOutcome,
+  SharedFiles,
+  StoredEntry,
+} from "@holdfast/storage/shared";
 import type { StoredMsg } from "@nats-io/jetstream";
 
 import { codeOf, Connection, REFUSED, type Driver } from "./connection.ts";
@@ -43,14 +50,18 @@ const PIECES = "Holdfast-Pieces";
  * Connects to the servers, and creates the log if it does not exist. See `readAddress` for the format of `address`. Rejects
  * with the code ERR_MODULE_NOT_FOUND if the NATS client packages are not installed. `suffix` extends the log's name.
  */
-export async function openNatsEntries(address: string, suffix = ""): Promise<EntryStore> {
+export async function openNatsEntries(
+  address: string,
+  suffix = "",
+  inspect?: InspectLogs,
+): Promise<EntryStore> {
   const given = readAddress(address);
   const where = { ...given, name: given.name + suffix };
   const driver = await loadDriver();
   await Connection.tryLogin(driver, where);
   const writer = await Connection.open(driver, where);
   try {
-    const { names, bytesMax } = await openStreams(writer, where);
+    const { names, bytesMax } = await openStreams(writer, where, inspect);
     return new NatsEntries(writer, await Connection.open(driver, where), names, bytesMax);
   } catch (error) {
     await writer.close();

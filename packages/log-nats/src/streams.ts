@@ -8,6 +8,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
+import type { InspectLogs } from "@holdfast/storage/shared";
 import type { StreamConfig, StreamInfo } from "@nats-io/jetstream";
 
 import { codeOf, type Connection, REFUSED } from "./connection.ts";
@@ -18,6 +19,8 @@ const NAME_IN_USE = 10_058;
 const NOT_CLUSTERED = 10_074;
 const NO_PEERS = 10_005;
 const DISABLED = new Set([10_039, 10_076]);
+/** The client's errors for a request that the user may not send, and for one that its account has not imported. */
+const NOT_PERMITTED = new Set(["PermissionViolationError", "JetStreamNotEnabled"]);
 const REPLICAS = 3;
 const TRIES = 3;
 /**
@@ -54,6 +57,7 @@ export function streamNames(name: string): StreamNames {
 export async function openStreams(
   connection: Connection,
   address: ServerAddress,
+  inspect?: InspectLogs,
 ): Promise<{ readonly names: StreamNames; readonly bytesMax: number | undefined }> {
   const names = streamNames(address.name);
   const look = async () =>
@@ -68,12 +72,29 @@ export async function openStreams(
         "changing the name at the end of the URL",
     );
   }
+  if (inspect !== undefined && (entries?.state.messages ?? 0) === 0)
+    inspect(await suffixesOf(connection, address.name));
   const wanted = configurationsOf(names, address.bytesMax);
   entries ??= await create(connection, wanted.entries, address.replicas);
   requireSame(entries, wanted.entries);
   requireSame(files ?? (await create(connection, wanted.files, address.replicas)), wanted.files);
   const { max_bytes: bytesMax } = entries.config;
   return { names, bytesMax: bytesMax > 0 ? bytesMax : undefined };
+}
+
+/** Lists logs for `InspectLogs`. The result is empty if the user may not list streams, which a log does not require. */
+async function suffixesOf(connection: Connection, name: string): Promise<readonly string[]> {
+  const { entries: ending, entrySubject } = streamNames("");
+  try {
+    const streams = await connection.streamsWith(`*${entrySubject}`);
+    return streams
+      .filter((stream) => stream.startsWith(name) && stream.endsWith(ending))
+      .map((stream) => stream.slice(name.length, -ending.length));
+  } catch (error) {
+    const { name: kind, cause } = error as Error;
+    if (NOT_PERMITTED.has(kind) || (cause instanceof Error && NOT_PERMITTED.has(cause.name))) return [];
+    throw error;
+  }
 }
 
 /**

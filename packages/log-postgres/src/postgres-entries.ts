@@ -9,7 +9,14 @@
  * might reach a different database.
  */
 
-import type { EntryRange, EntryStore, PutOutcome, SharedFiles, StoredEntry } from "@holdfast/storage/shared";
+import type {
+  EntryRange,
+  EntryStore,
+  InspectLogs,
+  PutOutcome,
+  SharedFiles,
+  StoredEntry,
+} from "@holdfast/storage/shared";
 
 import { codeOf, Connection, UNIQUE_VIOLATION, type Driver, type Row } from "./connection.ts";
 import { readAddress } from "./database-address.ts";
@@ -35,13 +42,18 @@ const READ_MS = 15_000;
  * Connects to the database, and creates the tables if they do not exist. See `readAddress` for the format of `address`.
  * Rejects with the code ERR_MODULE_NOT_FOUND if the driver is not installed. `suffix` extends the schema's name.
  */
-export async function openPostgresEntries(address: string, suffix = ""): Promise<EntryStore> {
+export async function openPostgresEntries(
+  address: string,
+  suffix = "",
+  inspect?: InspectLogs,
+): Promise<EntryStore> {
   const where = readAddress(address, suffix);
   const driver = await loadDriver();
   const [writer, reader] = [new Connection(driver, where), new Connection(driver, where)];
   try {
     // Quoted, because the name may be an SQL keyword such as "user".
     const schema = `"${where.schema}"`;
+    if (inspect !== undefined) inspect(await suffixesOf(writer, where.schema));
     await createTables(writer, where.schema, schema);
     return new PostgresEntries(writer, reader, schema, await cautionOf(reader));
   } catch (error) {
@@ -79,6 +91,15 @@ async function cautionOf(connection: Connection): Promise<string | undefined> {
   );
   if (off.length === 0) return undefined;
   return `PostgreSQL is running with ${off.map(([name]) => `${String(name)} = off`).join(" and ")}, so it can lose committed writes`;
+}
+
+/** Lists logs for `InspectLogs`. Every user may read these catalogs. */
+async function suffixesOf(connection: Connection, name: string): Promise<readonly string[]> {
+  const rows = await connection.query(
+    `SELECT nspname FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace
+     WHERE relname = 'entry' AND left(nspname, ${name.length}) = '${name}'`,
+  );
+  return rows.map(([schema]) => String(schema).slice(name.length));
 }
 
 /**

@@ -11,6 +11,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { EDITION } from "./cluster-server.ts";
 import { copyToDirectory, copyToShared } from "./partitioned-copy.ts";
+import { openMainLog } from "./shared-log-system.ts";
 import { SHARED_GENERATION } from "./shared-partitions.ts";
 import { servePartitions } from "./testing/partitions.ts";
 
@@ -159,7 +160,12 @@ it("does not claim an address whose main log is missing", async (t) => {
   cpSync(source, folder.file("other"), { recursive: true });
   await copyToShared(options(source));
   const empty = new EntryMemory();
-  const open = async (_url, partition) => new MemoryEntries(logs[partition] ?? empty);
+  const openMain = async (inspect) => {
+    inspect(["", "_p0", "_p1"]);
+    return new MemoryEntries(empty);
+  };
+  const open = async (_url, partition) =>
+    partition === undefined ? openMainLog(openMain) : new MemoryEntries(logs[partition]);
   await assert.rejects(copyToShared({ ...options(folder.file("other")), open }), /main log .* is missing/);
   assert.deepEqual(await new MemoryEntries(empty).read(1), []);
 });

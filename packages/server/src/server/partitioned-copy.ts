@@ -36,7 +36,7 @@ import {
   type CopyOptions,
 } from "./log-copy.ts";
 import { openEntries, reporting } from "./shared-log-system.ts";
-import { COPIED, requireNoOrphans, requirePartitionLogs, SHARED_GENERATION } from "./shared-partitions.ts";
+import { COPIED, requirePartitionLogs, SHARED_GENERATION } from "./shared-partitions.ts";
 
 export type { Copied, CopyOptions };
 
@@ -67,7 +67,6 @@ export async function copyToShared(options: CopyOptions): Promise<Copied> {
   // The directory is marked only when all partitions have arrived, so a copy that finds the mark has only to finish.
   if (!hasMoved(directory) || !isClaimed(join(directory, EXPORT_FILE), await readMarker(base))) {
     requireNotMoved(directory);
-    await requireNoOrphans(base, options, layout.count);
     const copyId = await claimAddress(base, directory, layout);
     for (const place of places) copies.push(await copyLogToShared({ ...options, ...place, copyId }));
     await requirePartitionLogs(base, options, layout.count);

@@ -1,7 +1,7 @@
 /** Connects to the backend that stores the shared log of a cluster. */
 
 import { HoldfastError, reasonOf } from "@holdfast/protocol";
-import type { EntryStore } from "@holdfast/storage/shared";
+import type { EntryStore, InspectLogs } from "@holdfast/storage/shared";
 
 type System = {
   /** The URL schemes that select this backend. */
@@ -9,7 +9,7 @@ type System = {
   readonly name: string;
   /** The npm packages that must be installed in addition to Holdfast. */
   readonly packages: string;
-  readonly open: (address: string, suffix: string) => Promise<EntryStore>;
+  readonly open: (address: string, suffix: string, inspect?: InspectLogs) => Promise<EntryStore>;
 };
 
 const SYSTEMS: readonly System[] = [
@@ -17,20 +17,19 @@ const SYSTEMS: readonly System[] = [
     schemes: ["postgres:", "postgresql:"],
     name: "PostgreSQL",
     packages: "pg",
-    open: async (address, suffix) =>
-      (await import("@holdfast/log-postgres")).openPostgresEntries(address, suffix),
+    open: async (...where) => (await import("@holdfast/log-postgres")).openPostgresEntries(...where),
   },
   {
     schemes: ["mysql:", "mariadb:"],
     name: "MySQL",
     packages: "mysql2",
-    open: async (address, suffix) => (await import("@holdfast/log-mysql")).openMysqlEntries(address, suffix),
+    open: async (...where) => (await import("@holdfast/log-mysql")).openMysqlEntries(...where),
   },
   {
     schemes: ["nats:", "tls:"],
     name: "NATS JetStream",
     packages: "@nats-io/transport-node @nats-io/jetstream",
-    open: async (address, suffix) => (await import("@holdfast/log-nats")).openNatsEntries(address, suffix),
+    open: async (...where) => (await import("@holdfast/log-nats")).openNatsEntries(...where),
   },
 ];
 
@@ -41,6 +40,9 @@ const SYSTEMS: readonly System[] = [
 export class LogUnreachableError extends Error {
   override readonly name = "LogUnreachableError";
 }
+
+export const RESTORE_HINT =
+  "Replace the main log and the logs of all partitions with a backup from one point in time, or restore a Holdfast backup.";
 
 /** The name of the error that Holdfast's own backend packages throw for a temporary failure. */
 const UNAVAILABLE = "LogUnavailableError";
@@ -124,13 +126,15 @@ export async function openEntries(address: string, partition?: number): Promise<
     );
   }
   try {
-    return await system.open(address, partition === undefined ? "" : `_p${partition}`);
+    return await (partition === undefined
+      ? openMainLog((inspect) => system.open(address, "", inspect))
+      : system.open(address, `_p${partition}`));
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ERR_MODULE_NOT_FOUND") {
       const hint = `Run: npm install ${system.packages}`;
       throw invalid(`The driver for ${system.name} is not installed`, hint);
     }
-    if (error instanceof HoldfastError) throw error;
+    if (error instanceof HoldfastError || error instanceof LogUnreachableError) throw error;
     const reason = reasonOf(error);
     const { code, name } = error as NodeJS.ErrnoException;
     if (name === UNAVAILABLE || NO_ANSWER.test(`${code} ${name} ${reason}`))
@@ -139,6 +143,35 @@ export async function openEntries(address: string, partition?: number): Promise<
       });
     throw invalid(`The shared log in ${system.name} cannot be opened: ${reason}`, hintOn(reason));
   }
+}
+
+/**
+ * Opens the log at the configured address. Rejects if that log is missing or empty although partitions have logs, because a
+ * server would then start a new, empty installation. The logs of partitions are created only after the main log has its entry.
+ */
+export async function openMainLog(open: (inspect: InspectLogs) => Promise<EntryStore>): Promise<EntryStore> {
+  let orphaned: HoldfastError | undefined;
+  const entries = await open((suffixes) => {
+    const suffix = suffixes.toSorted().find((each) => /^_p\d+$/.test(each));
+    if (suffix === undefined) return;
+    orphaned = invalid(
+      `The shared log of partition ${suffix.slice(2)} exists, but the main log at this address is missing`,
+      `${RESTORE_HINT} To start without the old data, use a different schema, prefix or name in the address.`,
+    );
+    if (!suffixes.includes("")) throw orphaned;
+  });
+  try {
+    if (orphaned !== undefined && (await hasNoEntry(reporting(entries)))) throw orphaned;
+    return entries;
+  } catch (error) {
+    await entries.close();
+    throw error;
+  }
+}
+
+/** The range of a purged stream still contains the position of its only entry, so that entry must be read. */
+async function hasNoEntry(entries: EntryStore): Promise<boolean> {
+  return (await entries.range()).last <= 1 && (await entries.read(1)).length === 0;
 }
 
 function invalid(message: string, hint: string): HoldfastError {

@@ -12,7 +12,7 @@ import { identityKey, identityKeyPath } from "../invoker/identity-key.ts";
 import type { ServerLog } from "../logging/server-log.ts";
 import type { LoadedConfig } from "./config.ts";
 import { requireCopyOf } from "./own-directory.ts";
-import { LogUnreachableError, openEntries, reached, reporting } from "./shared-log-system.ts";
+import { LogUnreachableError, openEntries, reached, reporting, RESTORE_HINT } from "./shared-log-system.ts";
 
 const FILE_MODE = 0o600;
 /** How long startup waits for the shared log's backend, and the retry interval. */
@@ -22,8 +22,6 @@ const RETRY_MS = 500;
 export const COPIED = "is copied";
 const SECRET = "secret of the servers";
 const IDENTITY = "identity.pem";
-const RESTORE_HINT =
-  "Replace the main log and the logs of all partitions with a backup from one point in time, or restore a Holdfast backup.";
 /** The generation of the directories that hold copies of shared logs. New local logs start at 1. */
 export const SHARED_GENERATION = 0;
 
@@ -135,7 +133,6 @@ export async function joinPartitioned(
   const pinned = [...new Set(values["partitions.pinned"])].toSorted();
   const address = { url: values["log.url"], log };
   const [opened, joined] = await openPatiently(address, async (entries) => {
-    await requireNoOrphans(entries, address, count);
     const marker =
       (await readMarker(entries)) ??
       (await putMarker(entries, evenLayout(count, pinned), false)) ??
@@ -160,29 +157,6 @@ export async function joinPartitioned(
   });
   await opened.close();
   return joined;
-}
-
-/** Rejects an empty main log whose partitions have been used, because a new main log could not detect a missing partition. */
-export async function requireNoOrphans(
-  base: EntryStore,
-  { url, open = openEntries }: LogAddress,
-  count: number,
-): Promise<void> {
-  for (let partition = 0; partition < count && (await isEmpty(base)); partition++) {
-    await using opened = new AsyncDisposableStack();
-    const entries = opened.adopt(reporting(await open(url, partition)), (each) => each.close());
-    // Check the main log again, because another server may have created both logs in the meantime.
-    if ((await entries.recall(SECRET)) !== undefined && (await isEmpty(base)))
-      throw invalid(
-        `The shared log of partition ${partition} exists, but the main log at this address is missing`,
-        `${RESTORE_HINT} To start without the old data, use a different schema, prefix or name in the address.`,
-      );
-  }
-}
-
-async function isEmpty(entries: EntryStore): Promise<boolean> {
-  const { first, last } = await entries.range();
-  return last < first;
 }
 
 function otherCount(stored: number, wanted: number): HoldfastError {

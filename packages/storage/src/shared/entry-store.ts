@@ -64,6 +64,13 @@ export interface EntryStore {
   close(): Promise<void>;
 }
 
+/**
+ * A backend calls this function before it creates anything, and does not open the log if the function throws. `suffixes` has an
+ * item for each existing log whose name starts with the name of this log: the rest of that name, which is empty for this log.
+ * The backend may omit the call if this log has entries.
+ */
+export type InspectLogs = (suffixes: readonly string[]) => void;
+
 /** Large files that all servers can read. */
 export interface SharedFiles {
   /** Returns the names of the complete files, in sorted order. */

@@ -1,5 +1,12 @@
 /** A log that several servers share, stored in an external system. */
-export type { EntryRange, EntryStore, PutOutcome, SharedFiles, StoredEntry } from "./entry-store.ts";
+export type {
+  EntryRange,
+  EntryStore,
+  InspectLogs,
+  PutOutcome,
+  SharedFiles,
+  StoredEntry,
+} from "./entry-store.ts";
 export { decodeEntry, NO_MARK_BYTES } from "./entry.ts";
 export { EntryMemory, MemoryEntries, type Carry } from "./memory-entries.ts";
 export { newMarkerId, putMarker, readMarker, type PartitionMarker } from "./partition-marker.ts";
