@@ -40,3 +40,22 @@ test("a small log is checkpointed before it fills up", async () => {
   assert.equal(checkpoints.trimMax, 8);
   stop();
 });
+
+test("a failed repair is retried with a growing delay", async () => {
+  const delays: number[] = [];
+  const after = (ms, wake) => {
+    delays.push(ms);
+    return systemClock.after(0, wake);
+  };
+  const { files } = new MemoryEntries(new EntryMemory());
+  const checkpoints = new SharedCheckpoints({ clock: { ...systemClock, after }, files, onWarning() {} });
+  const repair = {
+    isIncomplete: true,
+    async check() {},
+    repair: () => Promise.reject(new Error("no leader")),
+  };
+  const stop = checkpoints.keep({ progress: 1, loggedBytes: 0 }, repair);
+  await until(() => delays.length >= 8);
+  stop();
+  assert.deepEqual(delays.slice(1, 8), [1_000, 2_000, 4_000, 8_000, 16_000, 30_000, 30_000]);
+});

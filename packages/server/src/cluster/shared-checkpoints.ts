@@ -105,6 +105,9 @@ export class SharedCheckpoints {
     let isOver = false;
     let stop = (): void => {};
     let loggedBefore = subject.loggedBytes;
+    // A failed repair is retried sooner, because acknowledged work is at risk. A purge also makes NATS elect a new stream leader,
+    // so the first attempt often fails.
+    let repairRetryMs = LOOK_MS;
     const write = async (): Promise<number> => {
       const before = subject.loggedBytes;
       await this.#make(subject);
@@ -118,12 +121,14 @@ export class SharedCheckpoints {
       try {
         if (repair?.isIncomplete === true) await repair.repair(write);
         else if (this.#isDue(subject.progress, subject.loggedBytes - loggedBefore)) await write();
+        repairRetryMs = LOOK_MS;
       } catch (error) {
-        waitMs = RETRY_MS;
-        const failure =
-          repair?.isIncomplete === true
-            ? `The shared log could not be repaired: ${reasonOf(error)}`
-            : `The shared checkpoint could not be written: ${String(error)}`;
+        const isRepair = repair?.isIncomplete === true;
+        waitMs = isRepair ? repairRetryMs : RETRY_MS;
+        repairRetryMs = Math.min(2 * repairRetryMs, RETRY_MS);
+        const failure = isRepair
+          ? `The shared log could not be repaired: ${reasonOf(error)}`
+          : `The shared checkpoint could not be written: ${String(error)}`;
         if (!isOver) this.#options.onWarning(failure);
       }
       if (!isOver) stop = this.#options.clock.after(waitMs, () => void goOn());
