@@ -34,7 +34,7 @@ export const AREAS: readonly Area[] = [
   { name: "storage", minutes: 2, paths: ["packages/storage/"], dependsOn: [] },
   {
     name: "shared-log",
-    minutes: 11,
+    minutes: 13,
     paths: [
       "packages/log-postgres/",
       "packages/log-mysql/",
@@ -42,6 +42,7 @@ export const AREAS: readonly Area[] = [
       "packages/storage/src/shared/",
       `${SERVER}cluster/`,
       "packages/cli/src/cluster.",
+      "packages/cli/src/testing/log-backends.ts",
       "fault-tests/src/cluster.",
       "fault-tests/src/partitions",
     ],

@@ -22,7 +22,11 @@ type Backend = {
   start(opened: AsyncDisposableStack): Promise<LogBackend>;
 };
 
-const CONDITIONS = { all: "true", oldest: "position < 4", one: "position = 3" };
+/** A `DELETE` of all rows could miss an entry that the leader appends concurrently. */
+function removal(table: string, which: "all" | "oldest" | "one"): string {
+  if (which === "all") return `TRUNCATE ${table}`;
+  return `DELETE FROM ${table} WHERE position ${which === "one" ? "=" : "<="} 2`;
+}
 
 export const LOG_BACKENDS: readonly Backend[] = [
   {
@@ -35,7 +39,7 @@ export const LOG_BACKENDS: readonly Backend[] = [
         url: (log) => server.url(log),
         objects: () => query("SELECT schemaname || '.' || tablename FROM pg_tables ORDER BY 1"),
         drop: (log) => query(`DROP SCHEMA ${log} CASCADE`),
-        removeEntries: (log, which) => query(`DELETE FROM ${log}.entry WHERE ${CONDITIONS[which]}`),
+        removeEntries: (log, which) => query(removal(`${log}.entry`, which)),
         removeFiles: (log) => query(`TRUNCATE ${log}.value, ${log}.file, ${log}.file_part`),
       };
     },
@@ -55,8 +59,8 @@ export const LOG_BACKENDS: readonly Backend[] = [
           ((await query("SHOW TABLES IN holdfast")) as object[]).flatMap((row) => Object.values(row)),
         drop: (log) =>
           forTables("DROP TABLE", log, ["entry", "entry_part", "value", "file", "file_part", "proof"]),
-        removeEntries: (log, which) => query(`DELETE FROM holdfast.${log}_entry WHERE ${CONDITIONS[which]}`),
-        removeFiles: (log) => forTables("DELETE FROM", log, ["value", "file", "file_part"]),
+        removeEntries: (log, which) => query(removal(`holdfast.${log}_entry`, which)),
+        removeFiles: (log) => forTables("DELETE FROM", log, ["file", "file_part", "value"]),
       };
     },
   },
@@ -72,7 +76,7 @@ export const LOG_BACKENDS: readonly Backend[] = [
         drop: (log) => Promise.all([streams.delete(`${log}-entries`), streams.delete(`${log}-files`)]),
         // The stream denies the deletion of single messages, so only its oldest entries can be removed.
         removeEntries: (log, which) =>
-          streams.purge(`${log}-entries`, which === "all" ? undefined : { seq: which === "one" ? 2 : 4 }),
+          streams.purge(`${log}-entries`, which === "all" ? undefined : { seq: which === "one" ? 2 : 3 }),
         removeFiles: (log) => streams.purge(`${log}-files`),
       };
     },
