@@ -4,7 +4,6 @@
  */
 
 import { HoldfastError, type ClusterInfo } from "@holdfast/protocol";
-import { LogCorruptError, SHARED_LOG } from "@holdfast/storage";
 import { type EntryStore, SharedLog, type SharedFiles } from "@holdfast/storage/shared";
 
 import packageJson from "../../package.json" with { type: "json" };
@@ -26,7 +25,8 @@ import { noteEntry, requireLastEntry } from "../cluster/last-entry.ts";
 import { LeaderWatch } from "../cluster/leader-watch.ts";
 import { receiveCalls } from "../cluster/linked-calls.ts";
 import { LogRepair } from "../cluster/log-repair.ts";
-import { Member, type MemberState, type Standby } from "../cluster/member.ts";
+import { DAMAGE_ADVICE, healthOf, isLogDamage } from "../cluster/member-status.ts";
+import { Member, type Standby } from "../cluster/member.ts";
 import { outOfReach, writerOf, type Node } from "../cluster/node.ts";
 import type { PartitionPeers } from "../cluster/partition-peers.ts";
 import { PeerClient, PeerServer, type PeerHandler } from "../cluster/peer-link.ts";
@@ -75,9 +75,6 @@ export const EDITION = 4;
 const NOTE_MS = 1_000;
 /** How long a starting server waits to learn who the leader is. */
 const LEADER_MS = 5_000;
-const DAMAGE_ADVICE =
-  "The backend of the shared log has lost entries. If a leader is still running, keep it running, and restart this server after the leader has repaired the log. " +
-  "Otherwise, restore the log's backend, or restore a Holdfast backup into a new log. Keep the data directories until then. See docs/operations/high-availability.md";
 
 export async function startInCluster(options: ServerOptions, given: Prepared): Promise<RunningServer> {
   const begun = performance.now();
@@ -586,12 +583,6 @@ class ClusterServer implements ClusterAccess {
   }
 }
 
-/** Returns true if damage to the shared log caused the error. */
-function isLogDamage(error: unknown): boolean {
-  if (error instanceof LogCorruptError) return error.report.file === SHARED_LOG;
-  return error instanceof Error && isLogDamage(error.cause);
-}
-
 function processorMs(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1_000;
@@ -599,19 +590,4 @@ function processorMs(): number {
 
 function asksForMetrics({ method, url = "" }: HttpRequest): boolean {
   return method === "GET" && /^\/metrics(\?|$)/.test(url);
-}
-
-function healthOf(
-  { role, leader, trouble }: MemberState,
-  engine: Engine | undefined,
-  silent: Node | undefined,
-): Pick<ReturnType<Engine["health"]>, "status" | "reason" | "refusal"> {
-  if (role === "leading" && engine !== undefined) return engine.health();
-  const refusal =
-    trouble !== undefined
-      ? `the shared log is unreachable: ${trouble}`
-      : leader === undefined
-        ? "the cluster has no leader"
-        : silent && outOfReach(silent);
-  return { status: "ok", ...(refusal === undefined ? {} : { refusal }) };
 }
