@@ -5,15 +5,20 @@ import { EntryMemory, MemoryEntries } from "@holdfast/storage/shared";
 
 import { LogRepair } from "./log-repair.ts";
 
-async function prepare() {
+const KEY = Uint8Array.of(1);
+
+/** The backend has none of the `values`. */
+async function prepare(values = new Map<string, Uint8Array>()) {
   const memory = new EntryMemory();
   const entries = new MemoryEntries(memory);
   for (let position = 1; position <= 9; position++) await entries.put(position, Uint8Array.of(position));
   let now = 0;
   // Every reading is a minute later, so a check is always due.
   const clock = { elapsed: () => (now += 60_000) };
-  const repair = new LogRepair({ clock, entries, values: new Map(), onWarning() {} });
-  return { memory, entries, repair, codes: () => repair.problems().map(({ code }) => code) };
+  const server = { isLeader: true };
+  const confirmLeader = async () => assert.ok(server.isLeader, "not the leader");
+  const repair = new LogRepair({ clock, entries, values, confirmLeader, onWarning() {} });
+  return { memory, entries, server, repair, codes: () => repair.problems().map(({ code }) => code) };
 }
 
 test("trimmed entries are a loss only if no checkpoint covers them", async () => {
@@ -40,4 +45,27 @@ test("a failing check is reported only while the log accepts entries", async () 
   assert.match(repair.problems()[0].message, /stream not found.*holdfast backup/);
   await repair.check(20, async () => 0);
   assert.deepEqual(codes(), []);
+});
+
+test("a former leader writes nothing to a log that was replaced or is being restored", async () => {
+  const { memory, server, repair } = await prepare(new Map([["key", KEY]]));
+  server.isLeader = false;
+  await repair.check(500, async () => 0);
+  let checkpoints = 0;
+  await assert.rejects(
+    repair.repair(async () => 500 + checkpoints++),
+    /not the leader/,
+  );
+  assert.deepEqual([memory.values.size, checkpoints, memory.first], [0, 0, 1]);
+});
+
+test("a server that loses leadership while it writes the checkpoint does not trim the log", async () => {
+  const { memory, server, repair } = await prepare(new Map([["key", KEY]]));
+  await repair.check(9, async () => 0);
+  const writeCheckpoint = async () => {
+    server.isLeader = false;
+    return 7;
+  };
+  await assert.rejects(repair.repair(writeCheckpoint), /not the leader/);
+  assert.equal(memory.first, 1);
 });

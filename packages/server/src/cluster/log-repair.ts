@@ -22,10 +22,12 @@ export type LogRepairOptions = {
   readonly entries: EntryStore;
   /** The agreed values that this server uses, by name. */
   readonly values: ReadonlyMap<string, Uint8Array>;
+  /** Resolves after an append that starts after the call has succeeded. Never resolves on a former leader. */
+  readonly confirmLeader: () => Promise<void>;
   readonly onWarning: (message: string) => void;
 };
 
-/** Returns the position of the newest checkpoint, or 0 if there is none. */
+/** Returns the position of a checkpoint, or 0 if there is none. */
 type GetCheckpoint = () => Promise<number>;
 
 /** One instance serves one term of a leader. */
@@ -70,12 +72,16 @@ export class LogRepair {
 
   /** Restores the agreed values, and replaces all entries so far with a checkpoint. */
   async repair(writeCheckpoint: GetCheckpoint): Promise<void> {
-    const { entries, values, onWarning } = this.#options;
+    const { entries, values, confirmLeader, onWarning } = this.#options;
+    // Only appends are fenced. To a former leader, a log that was replaced or is being restored also looks incomplete.
+    await confirmLeader();
     for (const [name, value] of values)
       if (!isSame(await entries.agree(name, value), value))
         throw new Error("its keys were removed, and another server has stored different keys");
+    const position = await writeCheckpoint();
+    await confirmLeader();
     // Without the trim, a new server would try to read the missing entries instead of loading the checkpoint.
-    await entries.trim(await writeCheckpoint());
+    await entries.trim(position);
     this.#isIncomplete = false;
     onWarning(
       "The shared log was repaired, because entries, checkpoints or keys had been removed from its backend. Find out what removed them",

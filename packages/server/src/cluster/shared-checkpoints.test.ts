@@ -5,7 +5,7 @@ import { EntryMemory, MemoryEntries } from "@holdfast/storage/shared";
 import { until } from "@holdfast/testkit";
 
 import { systemClock } from "../base/clock.ts";
-import { SharedCheckpoints } from "./shared-checkpoints.ts";
+import { checkpointName, SharedCheckpoints } from "./shared-checkpoints.ts";
 
 const SPEED = 100;
 
@@ -58,4 +58,21 @@ test("a failed repair is retried with a growing delay", async () => {
   await until(() => delays.length >= 8);
   stop();
   assert.deepEqual(delays.slice(1, 8), [1_000, 2_000, 4_000, 8_000, 16_000, 30_000, 30_000]);
+});
+
+test("a repair trims up to its own checkpoint, even if a checkpoint with a higher position exists", async (t) => {
+  const memory = new EntryMemory();
+  memory.files.set(checkpointName(500), []);
+  const { files } = new MemoryEntries(memory);
+  const clock = { ...systemClock, after: (ms, wake) => systemClock.after(ms / SPEED, wake) };
+  const checkpoints = new SharedCheckpoints({ clock, files, onWarning: assert.fail });
+  const backUp = async () => ({ position: 7, bytes: 0, contents: [], async [Symbol.asyncDispose]() {} });
+  const written = Promise.withResolvers<number>();
+  const repair = {
+    isIncomplete: true,
+    async check() {},
+    repair: async (write) => written.resolve(await write()),
+  };
+  t.after(checkpoints.keep({ progress: 7, loggedBytes: 0, backUp }, repair));
+  assert.equal(await written.promise, 7);
 });

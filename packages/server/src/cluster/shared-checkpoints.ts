@@ -110,9 +110,9 @@ export class SharedCheckpoints {
     let repairRetryMs = LOOK_MS;
     const write = async (): Promise<number> => {
       const before = subject.loggedBytes;
-      await this.#make(subject);
+      const position = await this.#make(subject);
       loggedBefore = before;
-      return this.newest;
+      return position;
     };
     const goOn = async (): Promise<void> => {
       let waitMs = LOOK_MS;
@@ -149,8 +149,8 @@ export class SharedCheckpoints {
     );
   }
 
-  /** Writes a checkpoint, and removes the old ones. */
-  async #make(subject: Checkpointed): Promise<void> {
+  /** Writes a checkpoint, removes the old ones, and returns the position of the new one. */
+  async #make(subject: Checkpointed): Promise<number> {
     const { files } = this.#options;
     await using backup = await subject.backUp();
     this.#making = backup;
@@ -160,5 +160,6 @@ export class SharedCheckpoints {
     const names = await checkpointNames(files);
     for (const old of names.slice(0, -KEPT)) await files.remove(old);
     this.#positions = names.map(positionOf).slice(-KEPT);
+    return backup.position;
   }
 }

@@ -521,6 +521,7 @@ class ClusterServer implements ClusterAccess {
       clock: systemClock,
       entries,
       values: agreed,
+      confirmLeader: () => new Promise((resolve, reject) => engine.whenLeading(resolve, reject)),
       onWarning: prepared.log.warn,
     });
     const subject = {
