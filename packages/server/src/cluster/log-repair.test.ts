@@ -69,3 +69,19 @@ test("a server that loses leadership while it writes the checkpoint does not tri
   await assert.rejects(repair.repair(writeCheckpoint), /not the leader/);
   assert.equal(memory.first, 1);
 });
+
+test("the leader saves its state once, and keeps reporting, if another server has stored different keys", async () => {
+  const { memory, repair, codes } = await prepare(new Map([["key", KEY]]));
+  memory.values.set("key", Uint8Array.of(2));
+  await repair.check(9, async () => 0);
+  await repair.repair(async () => 7);
+  assert.equal(memory.first, 8);
+  await repair.check(10, async () => 7);
+  // Periodic checkpoints are suspended while `isIncomplete` is true.
+  assert.deepEqual([repair.isIncomplete, codes()], [false, ["shared-log-incomplete"]]);
+
+  memory.values.clear();
+  await repair.check(11, async () => 7);
+  await repair.repair(async () => 8);
+  assert.deepEqual([memory.values.get("key"), codes()], [KEY, []]);
+});

@@ -16,6 +16,9 @@ const CHECK_MS = 10_000;
 const FAILURES_MAX = 10;
 const NEXT_ACTION =
   "keep the leader running, create a backup with holdfast backup, and restore it into a new log (docs/operations/backup.md)";
+const REPAIRED =
+  "The shared log was repaired, because entries, checkpoints or keys had been removed from its backend. Find out what removed them";
+const OTHER_KEYS = `The shared log could not be repaired: its keys were removed, and another server has stored different keys. To recover, ${NEXT_ACTION}`;
 
 export type LogRepairOptions = {
   readonly clock: Clock;
@@ -33,12 +36,15 @@ type GetCheckpoint = () => Promise<number>;
 /** One instance serves one term of a leader. */
 export class LogRepair {
   readonly #options: LogRepairOptions;
+  /** The agreed values that the log should have. They differ from this server's if another server has replaced lost ones. */
+  readonly #stored: Map<string, Uint8Array>;
   #checkAt = 0;
   #isIncomplete = false;
   #failed: { readonly count: number; readonly position: number; readonly reason: string } | undefined;
 
   constructor(options: LogRepairOptions) {
     this.#options = options;
+    this.#stored = new Map(options.values);
   }
 
   /** True from the detection of a loss until its repair. */
@@ -62,9 +68,9 @@ export class LogRepair {
   }
 
   async #hasLoss(findCheckpoint: GetCheckpoint): Promise<boolean> {
-    const { entries, values } = this.#options;
+    const { entries } = this.#options;
     if (await entries.hasGaps()) return true;
-    for (const [name, value] of values) if (!isSame(await entries.recall(name), value)) return true;
+    for (const [name, value] of this.#stored) if (!isSame(await entries.recall(name), value)) return true;
     // Read the range first, because a newer checkpoint allows a later trim.
     const { first } = await entries.range();
     return first > (await findCheckpoint()) + 1;
@@ -75,17 +81,17 @@ export class LogRepair {
     const { entries, values, confirmLeader, onWarning } = this.#options;
     // Only appends are fenced. To a former leader, a log that was replaced or is being restored also looks incomplete.
     await confirmLeader();
-    for (const [name, value] of values)
-      if (!isSame(await entries.agree(name, value), value))
-        throw new Error("its keys were removed, and another server has stored different keys");
+    for (const [name, value] of values) this.#stored.set(name, await entries.agree(name, value));
     const position = await writeCheckpoint();
     await confirmLeader();
     // Without the trim, a new server would try to read the missing entries instead of loading the checkpoint.
     await entries.trim(position);
     this.#isIncomplete = false;
-    onWarning(
-      "The shared log was repaired, because entries, checkpoints or keys had been removed from its backend. Find out what removed them",
-    );
+    onWarning(this.#hasOtherKeys() ? OTHER_KEYS : REPAIRED);
+  }
+
+  #hasOtherKeys(): boolean {
+    return [...this.#options.values].some(([name, value]) => !isSame(this.#stored.get(name), value));
   }
 
   problems(): readonly Problem[] {
@@ -95,6 +101,7 @@ export class LogRepair {
         `If this problem persists, ${NEXT_ACTION}`;
       return [{ code: "shared-log-incomplete", message }];
     }
+    if (this.#hasOtherKeys()) return [{ code: "shared-log-incomplete", message: OTHER_KEYS }];
     if (this.#failed === undefined || this.#failed.count < FAILURES_MAX) return [];
     const message =
       `The leader cannot verify that the shared log is complete: ${this.#failed.reason}. ` +
