@@ -12,13 +12,14 @@
 
 import { hash } from "node:crypto";
 
-import type {
-  EntryRange,
-  EntryStore,
-  InspectLogs,
-  PutOutcome,
-  SharedFiles,
-  StoredEntry,
+import {
+  scanForGaps,
+  type EntryRange,
+  type EntryStore,
+  type InspectLogs,
+  type PutOutcome,
+  type SharedFiles,
+  type StoredEntry,
 } from "@holdfast/storage/shared";
 
 import { readAddress } from "./address.ts";
@@ -106,10 +107,12 @@ class MysqlEntries implements EntryStore {
     return { first: Number(first), last: Number(last) };
   }
 
-  async hasGaps(): Promise<boolean> {
-    const query = `SELECT COUNT(*) <= MAX(position) - MIN(position) FROM ${this.#tables.entry}`;
-    const [row] = await this.#reader.run((session) => session.select(query, []), LARGE_MS);
-    return Number(row?.[0]) === 1;
+  hasGaps(): Promise<boolean> {
+    return scanForGaps(async (from, limit) => {
+      const next = `SELECT position FROM ${this.#tables.entry} WHERE position >= CAST(? AS SIGNED) ORDER BY position LIMIT ${limit}`;
+      const query = `SELECT COUNT(*), MIN(position), MAX(position) FROM (${next}) AS counted`;
+      return (await this.#reader.run((session) => session.select(query, [from]), LARGE_MS))[0];
+    });
   }
 
   async beginAt(position: number): Promise<void> {

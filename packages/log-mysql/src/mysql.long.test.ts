@@ -44,6 +44,19 @@ for (const flavor of ["MySQL", "MariaDB"] as const)
       assert.deepEqual(await stores[3].range(), { first: 1, last: 0 });
     });
 
+    it("a scan for gaps finds a gap in a long log, and lets other requests run meanwhile", async (t) => {
+      const store = await open(t, "gaps");
+      const rows = Array.from({ length: 25_000 }, (_, index) => `(${index + 1}, 0, '')`);
+      await pair.primary.query(`INSERT INTO holdfast.gaps_entry VALUES ${rows.join()}`);
+      await pair.primary.query("COMMIT");
+      const scan = store.hasGaps();
+      assert.deepEqual(await Promise.race([scan, store.files.list()]), []);
+      assert.equal(await scan, false);
+      await pair.primary.query("DELETE FROM holdfast.gaps_entry WHERE position = 24999");
+      await pair.primary.query("COMMIT");
+      assert.equal(await store.hasGaps(), true);
+    });
+
     it("competing entries that exceed the packet limit are not mixed, and trimming removes all of their parts", async (t) => {
       const stores = [await open(t, "large"), await open(t, "large")];
       const contents = stores.map(() => randomBytes(9_000_000));

@@ -9,13 +9,14 @@
  * might reach a different database.
  */
 
-import type {
-  EntryRange,
-  EntryStore,
-  InspectLogs,
-  PutOutcome,
-  SharedFiles,
-  StoredEntry,
+import {
+  scanForGaps,
+  type EntryRange,
+  type EntryStore,
+  type InspectLogs,
+  type PutOutcome,
+  type SharedFiles,
+  type StoredEntry,
 } from "@holdfast/storage/shared";
 
 import { codeOf, Connection, UNIQUE_VIOLATION, type Driver, type Row } from "./connection.ts";
@@ -187,13 +188,12 @@ class PostgresEntries implements EntryStore {
     return { first: beginning, last: beginning - 1 };
   }
 
-  async hasGaps(): Promise<boolean> {
-    const [row] = await this.#reader.query(
-      `SELECT count(*) <= max(position) - min(position) FROM ${this.#schema}.entry`,
-      [],
-      READ_MS,
-    );
-    return row?.[0] === true;
+  hasGaps(): Promise<boolean> {
+    return scanForGaps(async (from, limit) => {
+      const next = `SELECT position FROM ${this.#schema}.entry WHERE position >= $1::bigint ORDER BY position LIMIT ${limit}`;
+      const query = `SELECT count(*)::float8, min(position)::float8, max(position)::float8 FROM (${next}) AS next`;
+      return (await this.#reader.query(query, [from], READ_MS))[0];
+    });
   }
 
   async beginAt(position: number): Promise<void> {

@@ -73,6 +73,22 @@ if (postgresPrograms() === undefined) {
       }
     });
 
+    it("a scan for gaps finds a gap anywhere in a long log, and lets other requests run meanwhile", async (t) => {
+      const store = await openPostgresEntries(server.url("long"));
+      t.after(() => store.close());
+      server.query("INSERT INTO long.entry SELECT generate_series(1, 25000), ''");
+      const scan = store.hasGaps();
+      assert.deepEqual(await Promise.race([scan, store.files.list()]), []);
+      assert.equal(await scan, false);
+      for (const position of [2, 4_999, 5_000, 5_001, 24_999]) {
+        server.query(`DELETE FROM long.entry WHERE position = ${position}`);
+        assert.equal(await store.hasGaps(), true, `position ${position}`);
+        server.query(`INSERT INTO long.entry VALUES (${position}, '')`);
+      }
+      // A concurrent trim is not a gap.
+      assert.equal((await Promise.all([store.hasGaps(), store.trim(15_000)]))[0], false);
+    });
+
     it("tables of another program are left alone", async () => {
       server.query("CREATE SCHEMA shop; CREATE TABLE shop.file (name text)");
       await assert.rejects(openPostgresEntries(server.url("shop")), /names conflict .*\(file\)/);

@@ -85,3 +85,12 @@ test("the leader saves its state once, and keeps reporting, if another server ha
   await repair.repair(async () => 8);
   assert.deepEqual([memory.values.get("key"), codes()], [KEY, []]);
 });
+
+test("a failed check is not repeated before the next check is due", async (t) => {
+  const entries = new MemoryEntries(new EntryMemory());
+  const scan = t.mock.method(entries, "hasGaps", () => Promise.reject(new Error("timed out")));
+  let now = 0;
+  const repair = new LogRepair({ clock: { elapsed: () => now }, entries, values: new Map() });
+  for (; now <= 10_000; now += 1_000) await repair.check(now, async () => 0);
+  assert.equal(scan.mock.callCount(), 2);
+});

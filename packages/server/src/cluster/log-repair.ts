@@ -10,10 +10,10 @@ import type { EntryStore } from "@holdfast/storage/shared";
 import type { Problem } from "../admin/problems.ts";
 import type { Clock } from "../base/clock.ts";
 
-/** The interval between successful checks, in ms. */
+/** The interval between checks, in ms. */
 const CHECK_MS = 10_000;
 /** The number of consecutive failed checks after which the failure is reported. */
-const FAILURES_MAX = 10;
+const FAILURES_MAX = 3;
 const NEXT_ACTION =
   "keep the leader running, create a backup with holdfast backup, and restore it into a new log (docs/operations/backup.md)";
 const REPAIRED =
@@ -59,12 +59,12 @@ export class LogRepair {
     try {
       this.#isIncomplete = await this.#hasLoss(findCheckpoint);
       this.#failed = undefined;
-      this.#checkAt = clock.elapsed() + CHECK_MS;
     } catch (error) {
       // A failure counts only if the log still accepts entries. Otherwise the backend is unavailable, which is reported already.
       if (position !== this.#failed?.position)
         this.#failed = { count: (this.#failed?.count ?? 0) + 1, position, reason: reasonOf(error) };
     }
+    this.#checkAt = clock.elapsed() + CHECK_MS;
   }
 
   async #hasLoss(findCheckpoint: GetCheckpoint): Promise<boolean> {

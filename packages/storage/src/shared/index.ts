@@ -11,4 +11,5 @@ export { decodeEntry, NO_MARK_BYTES } from "./entry.ts";
 export { EntryMemory, MemoryEntries, type Carry } from "./memory-entries.ts";
 export { newMarkerId, putMarker, readMarker, type PartitionMarker } from "./partition-marker.ts";
 export { partsOf } from "./parts-of.ts";
+export { scanForGaps } from "./scan-for-gaps.ts";
 export { LogMovedError, SharedLog } from "./shared-log.ts";
