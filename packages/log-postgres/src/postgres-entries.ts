@@ -94,13 +94,13 @@ async function cautionOf(connection: Connection): Promise<string | undefined> {
   return `PostgreSQL is running with ${off.map(([name]) => `${String(name)} = off`).join(" and ")}, so it can lose committed writes`;
 }
 
-/** Lists logs for `InspectLogs`. Every user may read these catalogs. */
+/** Lists logs for `InspectLogs`. It reads only `pg_class`, because some administrators revoke access to other catalogs. */
 async function suffixesOf(connection: Connection, name: string): Promise<readonly string[]> {
   const rows = await connection.query(
-    `SELECT nspname FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace
-     WHERE relname = 'entry' AND left(nspname, ${name.length}) = '${name}'`,
+    `SELECT btrim(relnamespace::regnamespace::text, '"') FROM pg_class WHERE relname = 'entry'`,
   );
-  return rows.map(([schema]) => String(schema).slice(name.length));
+  const schemas = rows.map(([schema]) => String(schema));
+  return schemas.filter((schema) => schema.startsWith(name)).map((schema) => schema.slice(name.length));
 }
 
 /**

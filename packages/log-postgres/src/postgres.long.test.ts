@@ -89,6 +89,19 @@ if (postgresPrograms() === undefined) {
       assert.equal((await Promise.all([store.hasGaps(), store.trim(15_000)]))[0], false);
     });
 
+    it("an existing log needs no access to pg_namespace", async (t) => {
+      server.query('CREATE ROLE limited LOGIN; CREATE SCHEMA "table" AUTHORIZATION limited');
+      const url = server.url("table").replace("postgres@", "limited@");
+      for (const suffix of ["_p0", "s"])
+        await (await openPostgresEntries(server.url("table"), suffix)).close();
+      await (await openPostgresEntries(url)).close();
+      server.query("REVOKE SELECT ON pg_namespace FROM PUBLIC");
+      t.after(() => server.query("GRANT SELECT ON pg_namespace TO PUBLIC"));
+      let found;
+      await (await openPostgresEntries(url, "", (suffixes) => (found = suffixes.toSorted()))).close();
+      assert.deepEqual(found, ["", "_p0", "s"]);
+    });
+
     it("tables of another program are left alone", async () => {
       server.query("CREATE SCHEMA shop; CREATE TABLE shop.file (name text)");
       await assert.rejects(openPostgresEntries(server.url("shop")), /names conflict .*\(file\)/);
