@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from "node:util";
 
 import { evenLayout, type Layout } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
-import { type EntryStore, putMarker, readMarker } from "@holdfast/storage/shared";
+import { type EntryStore, putMarker, readMarker, USED } from "@holdfast/storage/shared";
 
 import { identityKey, identityKeyPath } from "../invoker/identity-key.ts";
 import type { ServerLog } from "../logging/server-log.ts";
@@ -76,12 +76,12 @@ export async function agreeOnSecret(
   return { secret, logId };
 }
 
-/** Returns the agreed values that every server needs from this log. The log of a partition has no identity key. */
+/** Returns the agreed values that the log must have once it has a leader. The log of a partition has no identity key. */
 export async function agreedValues(
   entries: EntryStore,
   secret: Uint8Array,
 ): Promise<Map<string, Uint8Array>> {
-  const values = new Map([[SECRET, secret]]);
+  const values = new Map([[SECRET, secret]]).set(USED, new Uint8Array(0));
   const identity = await reached(entries.recall(IDENTITY));
   return identity === undefined ? values : values.set(IDENTITY, identity);
 }

@@ -12,4 +12,4 @@ export { EntryMemory, MemoryEntries, type Carry } from "./memory-entries.ts";
 export { newMarkerId, putMarker, readMarker, type PartitionMarker } from "./partition-marker.ts";
 export { partsOf } from "./parts-of.ts";
 export { scanForGaps } from "./scan-for-gaps.ts";
-export { LogMovedError, SharedLog } from "./shared-log.ts";
+export { LogMovedError, SharedLog, USED } from "./shared-log.ts";

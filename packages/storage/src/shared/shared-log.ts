@@ -53,8 +53,8 @@ const LOOKED_LATE_MS = 3 * LATE_MS;
 /** The maximum number of reads from other replicas for an entry that is damaged or missing in one replica. */
 const ELSEWHERE_MAX = 10;
 const EMPTY = new Uint8Array(0);
-/** The name of an agreed value that is set once the log has its first entry. */
-const USED = "is used";
+/** The name of an empty agreed value that is set once the log has its first entry. */
+export const USED = "is used";
 
 export type SharedLogOptions = {
   readonly store: EntryStore;
