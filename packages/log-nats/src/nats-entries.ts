@@ -113,7 +113,9 @@ class NatsEntries implements EntryStore {
   }
 
   async hasGaps(): Promise<boolean> {
-    return (await this.#inspect()).hasLost;
+    const { range, hasLost } = await this.#inspect();
+    // `range` uses the cached record of the last trim. If that record was removed, a new server expects the trimmed entries.
+    return hasLost || range.first > (await this.#readFirst());
   }
 
   async #inspect(): Promise<{ readonly range: EntryRange; readonly hasLost: boolean }> {

@@ -126,6 +126,19 @@ if (natsProgram() === undefined) {
         }
       });
 
+      it("a trimmed log has gaps from a purge of its files until the next trim", async (t) => {
+        const store = await openFor(t, servers.url("unrecorded"));
+        for (const position of sequence(1, 5)) await store.put(position, Uint8Array.of(position));
+        await store.trim(2);
+        assert.equal(await store.hasGaps(), false);
+        // The purge removes the record of the trim, so a new server expects the log to start at position 1.
+        await manager.streams.purge("unrecorded-files");
+        assert.equal(await store.hasGaps(), true);
+        await store.trim(3);
+        assert.equal(await store.hasGaps(), false);
+        assert.deepEqual(await (await openFor(t, servers.url("unrecorded"))).range(), { first: 4, last: 5 });
+      });
+
       it("a stream that discards old messages is rejected", async () => {
         await manager.streams.add({
           name: "forgetful-entries",
