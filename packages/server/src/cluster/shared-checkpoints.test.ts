@@ -5,6 +5,7 @@ import { EntryMemory, MemoryEntries } from "@holdfast/storage/shared";
 import { until } from "@holdfast/testkit";
 
 import { systemClock } from "../base/clock.ts";
+import { LogRepair } from "./log-repair.ts";
 import { checkpointName, SharedCheckpoints } from "./shared-checkpoints.ts";
 
 const SPEED = 100;
@@ -75,4 +76,23 @@ test("a repair trims up to its own checkpoint, even if a checkpoint with a highe
   };
   t.after(checkpoints.keep({ progress: 7, loggedBytes: 0, backUp }, repair));
   assert.equal(await written.promise, 7);
+});
+
+test("checkpoints beyond the end of the log do not count, and do not displace a new checkpoint", async (t) => {
+  const memory = new EntryMemory();
+  const entries = new MemoryEntries(memory);
+  for (let position = 1; position <= 9; position++) await entries.put(position, Uint8Array.of(position));
+  await entries.trim(4);
+  // An earlier log has used the same location.
+  for (const position of [500, 600]) memory.files.set(checkpointName(position), []);
+  const clock = { ...systemClock, after: (ms, wake) => systemClock.after(ms / SPEED, wake) };
+  const checkpoints = new SharedCheckpoints({ clock, files: entries.files, onWarning: assert.fail });
+  const backUp = async () => ({ position: 7, bytes: 0, contents: [], async [Symbol.asyncDispose]() {} });
+  const confirmLeader = async () => {};
+  const repair = new LogRepair({ clock, entries, values: new Map(), confirmLeader, onWarning() {} });
+  const check = t.mock.method(repair, "check");
+  t.after(checkpoints.keep({ progress: 9, loggedBytes: 0, backUp }, repair));
+  await until(() => check.mock.callCount() >= 2);
+  assert.deepEqual(await entries.files.list(), [7, 500, 600].map(checkpointName));
+  assert.deepEqual([checkpoints.newest, checkpoints.trimMax], [7, 0]);
 });

@@ -90,10 +90,16 @@ export class SharedCheckpoints {
     return this.#positions.at(-1) ?? 0;
   }
 
-  /** Reads the list of checkpoints, and returns `newest`. */
-  async look(): Promise<number> {
-    this.#positions = (await checkpointNames(this.#options.files)).map(positionOf).slice(-KEPT);
+  /** Reads the list of checkpoints up to position `last`, and returns `newest`. */
+  async look(last = Infinity): Promise<number> {
+    this.#positions = (await this.#list(last)).slice(-KEPT);
     return this.newest;
+  }
+
+  /** Omits the checkpoints after position `last`. They belong to a later leader, or to another log that used this location. */
+  async #list(last: number): Promise<readonly number[]> {
+    const names = await checkpointNames(this.#options.files);
+    return names.map(positionOf).filter((position) => position <= last);
   }
 
   /**
@@ -116,7 +122,7 @@ export class SharedCheckpoints {
     };
     const goOn = async (): Promise<void> => {
       let waitMs = LOOK_MS;
-      if (repair !== undefined) await repair.check(subject.progress, () => this.look());
+      if (repair !== undefined) await repair.check(subject.progress, () => this.look(subject.progress));
       if (isOver) return;
       try {
         if (repair?.isIncomplete === true) await repair.repair(write);
@@ -157,9 +163,9 @@ export class SharedCheckpoints {
     await files.write(checkpointName(backup.position), backup.contents, backup.bytes);
     this.#making = undefined;
     this.#bytes = backup.bytes;
-    const names = await checkpointNames(files);
-    for (const old of names.slice(0, -KEPT)) await files.remove(old);
-    this.#positions = names.map(positionOf).slice(-KEPT);
+    const positions = await this.#list(backup.position);
+    for (const old of positions.slice(0, -KEPT)) await files.remove(checkpointName(old));
+    this.#positions = positions.slice(-KEPT);
     return backup.position;
   }
 }
