@@ -17,8 +17,11 @@ async function prepare(values = new Map<string, Uint8Array>()) {
   const clock = { elapsed: () => (now += 60_000) };
   const server = { isLeader: true };
   const confirmLeader = async () => assert.ok(server.isLeader, "not the leader");
-  const repair = new LogRepair({ clock, entries, values, confirmLeader, onWarning() {} });
-  return { memory, entries, server, repair, codes: () => repair.problems().map(({ code }) => code) };
+  const warnings: string[] = [];
+  const onWarning = (message) => warnings.push(message);
+  const repair = new LogRepair({ clock, entries, values, confirmLeader, onWarning });
+  const codes = () => repair.problems().map(({ code }) => code);
+  return { memory, entries, server, repair, warnings, codes };
 }
 
 test("trimmed entries are a loss only if no checkpoint covers them", async () => {
@@ -32,7 +35,26 @@ test("trimmed entries are a loss only if no checkpoint covers them", async () =>
   await assert.rejects(repair.repair(() => Promise.reject(new Error("disk full"))));
   assert.deepEqual([codes(), memory.first], [["shared-log-incomplete"], 5]);
   await repair.repair(async () => 7);
+  assert.deepEqual(codes(), []);
+});
+
+test("a repair keeps the entries if only a checkpoint is missing", async () => {
+  const { memory, entries, repair, warnings } = await prepare();
+  await entries.trim(4);
+  await repair.check(9, async () => 0);
+  await repair.repair(async () => 7);
+  // A server that still uses the previous `cluster.checkpoints` cannot load the new checkpoint.
+  assert.equal(memory.first, 5);
+  assert.match(warnings.join(), /expected after a change of cluster\.checkpoints/);
+});
+
+test("a repair trims a log that has gaps", async (t) => {
+  const { memory, entries, repair, warnings, codes } = await prepare();
+  t.mock.method(entries, "hasGaps", async () => true);
+  await repair.check(9, async () => 0);
+  await repair.repair(async () => 7);
   assert.deepEqual([codes(), memory.first], [[], 8]);
+  assert.match(warnings.join(), /had been removed/);
 });
 
 test("a failing check is reported only while the log accepts entries", async () => {

@@ -16,9 +16,17 @@ const CHECK_MS = 10_000;
 const FAILURES_MAX = 3;
 const NEXT_ACTION =
   "keep the leader running, create a backup with holdfast backup, and restore it into a new log (docs/operations/backup.md)";
-const REPAIRED =
-  "The shared log was repaired, because entries, checkpoints or keys had been removed from its backend. Find out what removed them";
+const REPAIRED: Readonly<Record<Loss, string>> = {
+  contents:
+    "The shared log was repaired, because entries or keys had been removed from its backend. Find out what removed them",
+  checkpoint:
+    "The shared log was repaired, because no checkpoint covered the positions before its first entry. " +
+    "This is expected after a change of cluster.checkpoints. Otherwise, find out what removed the checkpoints or the oldest entries",
+};
 const OTHER_KEYS = `The shared log could not be repaired: its keys were removed, and another server has stored different keys. To recover, ${NEXT_ACTION}`;
+
+/** "contents" means that the log has gaps or has lost agreed values. "checkpoint" means that it lacks only a checkpoint. */
+type Loss = "contents" | "checkpoint";
 
 export type LogRepairOptions = {
   readonly clock: Clock;
@@ -39,7 +47,7 @@ export class LogRepair {
   /** The agreed values that the log should have. They differ from this server's if another server has replaced lost ones. */
   readonly #stored: Map<string, Uint8Array>;
   #checkAt = 0;
-  #isIncomplete = false;
+  #loss: Loss | undefined;
   #failed: { readonly count: number; readonly position: number; readonly reason: string } | undefined;
 
   constructor(options: LogRepairOptions) {
@@ -49,15 +57,15 @@ export class LogRepair {
 
   /** True from the detection of a loss until its repair. */
   get isIncomplete(): boolean {
-    return this.#isIncomplete;
+    return this.#loss !== undefined;
   }
 
   /** Checks the log if a check is due. `position` is the position up to which the log is durable. Never rejects. */
   async check(position: number, findCheckpoint: GetCheckpoint): Promise<void> {
     const { clock } = this.#options;
-    if (this.#isIncomplete || clock.elapsed() < this.#checkAt) return;
+    if (this.isIncomplete || clock.elapsed() < this.#checkAt) return;
     try {
-      this.#isIncomplete = await this.#hasLoss(findCheckpoint);
+      this.#loss = await this.#findLoss(findCheckpoint);
       this.#failed = undefined;
     } catch (error) {
       // A failure counts only if the log still accepts entries. Otherwise the backend is unavailable, which is reported already.
@@ -67,27 +75,33 @@ export class LogRepair {
     this.#checkAt = clock.elapsed() + CHECK_MS;
   }
 
-  async #hasLoss(findCheckpoint: GetCheckpoint): Promise<boolean> {
+  async #findLoss(findCheckpoint: GetCheckpoint): Promise<Loss | undefined> {
     const { entries } = this.#options;
-    if (await entries.hasGaps()) return true;
-    for (const [name, value] of this.#stored) if (!isSame(await entries.recall(name), value)) return true;
+    if (await entries.hasGaps()) return "contents";
+    for (const [name, value] of this.#stored)
+      if (!isSame(await entries.recall(name), value)) return "contents";
     // Read the range first, because a newer checkpoint allows a later trim.
     const { first } = await entries.range();
-    return first > (await findCheckpoint()) + 1;
+    return first > (await findCheckpoint()) + 1 ? "checkpoint" : undefined;
   }
 
-  /** Restores the agreed values, and replaces all entries so far with a checkpoint. */
+  /** Restores the agreed values, writes a checkpoint, and trims the entries that may be incomplete. */
   async repair(writeCheckpoint: GetCheckpoint): Promise<void> {
     const { entries, values, confirmLeader, onWarning } = this.#options;
+    const loss = this.#loss;
+    if (loss === undefined) return;
     // Only appends are fenced. To a former leader, a log that was replaced or is being restored also looks incomplete.
     await confirmLeader();
     for (const [name, value] of values) this.#stored.set(name, await entries.agree(name, value));
     const position = await writeCheckpoint();
-    await confirmLeader();
-    // Without the trim, a new server would try to read the missing entries instead of loading the checkpoint.
-    await entries.trim(position);
-    this.#isIncomplete = false;
-    onWarning(this.#hasOtherKeys() ? OTHER_KEYS : REPAIRED);
+    // Intact entries are kept, because a server with a different `cluster.checkpoints` cannot load the new checkpoint.
+    if (loss === "contents") {
+      await confirmLeader();
+      // Without the trim, a new server would try to read the missing entries instead of loading the checkpoint.
+      await entries.trim(position);
+    }
+    this.#loss = undefined;
+    onWarning(this.#hasOtherKeys() ? OTHER_KEYS : REPAIRED[loss]);
   }
 
   #hasOtherKeys(): boolean {
@@ -95,9 +109,9 @@ export class LogRepair {
   }
 
   problems(): readonly Problem[] {
-    if (this.#isIncomplete) {
+    if (this.isIncomplete) {
       const message =
-        "The shared log has lost data that a failover or a restart needs, and the leader is trying to repair it. " +
+        "The shared log lacks data that a failover or a restart needs, and the leader is trying to repair it. " +
         `If this problem persists, ${NEXT_ACTION}`;
       return [{ code: "shared-log-incomplete", message }];
     }
