@@ -96,3 +96,24 @@ test("checkpoints beyond the end of the log do not count, and do not displace a 
   assert.deepEqual(await entries.files.list(), [7, 500, 600].map(checkpointName));
   assert.deepEqual([checkpoints.newest, checkpoints.trimMax], [7, 0]);
 });
+
+test("failed periodic checkpoints do not lengthen the retry delay of a repair", async (t) => {
+  const delays: number[] = [];
+  const after = (ms, wake) => {
+    delays.push(ms);
+    return systemClock.after(0, wake);
+  };
+  const { files } = new MemoryEntries(new EntryMemory());
+  const checkpoints = new SharedCheckpoints({ clock: { ...systemClock, after }, files, onWarning() {} });
+  const fail = () => Promise.reject(new Error("no leader"));
+  const repair = {
+    get isIncomplete() {
+      return delays.length > 2;
+    },
+    async check() {},
+    repair: fail,
+  };
+  t.after(checkpoints.keep({ progress: 1_000_000, loggedBytes: 0, backUp: fail }, repair));
+  await until(() => delays.length >= 5);
+  assert.deepEqual(delays.slice(1, 5), [30_000, 30_000, 1_000, 2_000]);
+});

@@ -131,7 +131,7 @@ export class SharedCheckpoints {
       } catch (error) {
         const isRepair = repair?.isIncomplete === true;
         waitMs = isRepair ? repairRetryMs : RETRY_MS;
-        repairRetryMs = Math.min(2 * repairRetryMs, RETRY_MS);
+        if (isRepair) repairRetryMs = Math.min(2 * repairRetryMs, RETRY_MS);
         const failure = isRepair
           ? `The shared log could not be repaired: ${reasonOf(error)}`
           : `The shared checkpoint could not be written: ${String(error)}`;
