@@ -34,7 +34,7 @@ export const AREAS: readonly Area[] = [
   { name: "storage", minutes: 2, paths: ["packages/storage/"], dependsOn: [] },
   {
     name: "shared-log",
-    minutes: 13,
+    minutes: 11,
     paths: [
       "packages/log-postgres/",
       "packages/log-mysql/",
@@ -42,11 +42,20 @@ export const AREAS: readonly Area[] = [
       "packages/storage/src/shared/",
       `${SERVER}cluster/`,
       "packages/cli/src/cluster.",
-      "packages/cli/src/testing/log-backends.ts",
       "fault-tests/src/cluster.",
       "fault-tests/src/partitions",
     ],
     dependsOn: ["packages/storage/src/log/"],
+  },
+  {
+    name: "log-repair",
+    minutes: 3,
+    paths: [
+      "packages/cli/src/cluster.data-loss.",
+      "packages/cli/src/cluster.main-log.",
+      "packages/cli/src/testing/log-backends.ts",
+    ],
+    dependsOn: ["packages/log-postgres/", "packages/log-mysql/", "packages/log-nats/", `${SERVER}cluster/`],
   },
   {
     name: "server",
