@@ -78,6 +78,7 @@ export class LogRepair {
   async #findLoss(findCheckpoint: GetCheckpoint): Promise<Loss | undefined> {
     const { entries } = this.#options;
     if (await entries.hasGaps()) return "contents";
+    // A purge that removes the values from NATS also removes the pieces of large entries, which `hasGaps` does not detect.
     for (const [name, value] of this.#stored)
       if (!isSame(await entries.recall(name), value)) return "contents";
     // Read the range first, because a newer checkpoint allows a later trim.
