@@ -146,6 +146,8 @@ export async function copyLogToDirectory({
       throw new LogMovedError(`The log has moved to ${log.end.writer}`);
   };
   requireUnmoved();
+  // The interrupted copy may have created the local log. It is empty, because no server starts on a marked directory.
+  if (isResumed && isMarkedMoved(directory)) rmSync(join(directory, "log"), { recursive: true, force: true });
   const place = replicaDirectory(directory, onNotice);
   // Until the copy is complete, a server must not start on this directory.
   if (!isMarkedMoved(directory)) noteMoved(directory, shownAddress(url));

@@ -1,15 +1,17 @@
 import assert from "node:assert/strict";
-import { cpSync, mkdirSync } from "node:fs";
+import { cpSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { it } from "node:test";
 
 import { evenLayout } from "@holdfast/engine";
 import { object } from "@holdfast/sdk";
-import { hasMoved, replaceStore } from "@holdfast/storage/backup";
+import { hasMoved, noteMoved, replaceStore } from "@holdfast/storage/backup";
 import { createLayout, partitionDirectory } from "@holdfast/storage/data-directory";
 import { EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { EDITION } from "./cluster-server.ts";
+import { copyLogToDirectory } from "./log-copy.ts";
 import { copyToDirectory, copyToShared } from "./partitioned-copy.ts";
 import { openMainLog } from "./shared-log-system.ts";
 import { SHARED_GENERATION } from "./shared-partitions.ts";
@@ -139,6 +141,27 @@ it("moves no log unless all can be loaded, and uses the replicas of a stopped se
   await copyToDirectory(options(server));
   for (const { end } of await openLogs()) assert.deepEqual([end.kind, end.writer], ["moved", server]);
   assert.deepEqual(await increment(t, server), [2, 2]);
+});
+
+it("repeats a copy that was interrupted after it had created the local log", async (t) => {
+  const { folder, source, options, lead } = await prepare(t);
+  await copyToShared(options(source));
+  await lead();
+  const back = folder.file("back");
+  createLayout(back, { ...evenLayout(2), generation: 1 });
+  for (const partition of [0, 1]) {
+    const directory = partitionDirectory(back, 1, partition);
+    rmSync(directory, { recursive: true });
+    const copy = () =>
+      copyLogToDirectory({ ...options(directory), placement: { ...evenLayout(2), partition } });
+    const { position } = await copy();
+    // A directory that a server may have used keeps its log.
+    writeFileSync(join(directory, "copying"), String(position));
+    await assert.rejects(copy(), /already contains data/);
+    noteMoved(directory, "postgres://db/shop");
+    assert.equal((await copy()).position, position);
+  }
+  assert.deepEqual(await increment(t, back), [2, 2]);
 });
 
 it("rejects a shared log in which the log of a partition is missing or was swapped", async (t) => {
