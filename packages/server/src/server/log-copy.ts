@@ -27,6 +27,7 @@ import { identityKeyPath } from "../invoker/identity-key.ts";
 import { LOG_MARK_KEY } from "../partition/checkpointer.ts";
 import { EDITION } from "./cluster-server.ts";
 import { openEntries, reporting } from "./shared-log-system.ts";
+import { IDENTITY } from "./shared-partitions.ts";
 
 const FILE_MODE = 0o600;
 /** Contains the position at which this copy tries to store its `moved` entry. It is removed when the copy is complete. */
@@ -85,7 +86,7 @@ export async function copyLogToShared({
   await data.store.commit([{ table: "meta", key: LOG_MARK_KEY, value: NO_MARK_BYTES }], position);
   await entries.beginAt(position + 1);
   const key = identityKeyPath(directory);
-  if (existsSync(key)) await entries.agree("identity.pem", readFileSync(key));
+  if (existsSync(key)) await entries.agree(IDENTITY, readFileSync(key));
   await using backup = await backUp(engine, { rateMax: RATE_MAX });
   // The log becomes usable after the last byte. The directory is marked before that, so the two are never both usable.
   const contents = async function* (): AsyncGenerator<Uint8Array> {
@@ -169,7 +170,7 @@ export async function copyLogToDirectory({
   engine.follow({ position: log.tail(), payload: new Uint8Array(0) });
   await engine.checkpoint();
   const position = store.appliedPosition();
-  const key = await entries.recall("identity.pem");
+  const key = await entries.recall(IDENTITY);
   if (key !== undefined) writeFileSync(identityKeyPath(directory), key, { mode: FILE_MODE });
   beginLog(join(directory, "log"), position + 1);
   forgetMoved(directory);

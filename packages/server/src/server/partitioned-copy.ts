@@ -36,7 +36,7 @@ import {
   type CopyOptions,
 } from "./log-copy.ts";
 import { openEntries, reporting } from "./shared-log-system.ts";
-import { COPIED, requirePartitionLogs, SHARED_GENERATION } from "./shared-partitions.ts";
+import { COPIED, IDENTITY, requirePartitionLogs, SHARED_GENERATION } from "./shared-partitions.ts";
 
 export type { Copied, CopyOptions };
 
@@ -71,7 +71,7 @@ export async function copyToShared(options: CopyOptions): Promise<Copied> {
     for (const place of places) copies.push(await copyLogToShared({ ...options, ...place, copyId }));
     await requirePartitionLogs(base, options, layout.count);
     const key = identityKeyPath(directory);
-    if (existsSync(key)) await base.agree("identity.pem", readFileSync(key));
+    if (existsSync(key)) await base.agree(IDENTITY, readFileSync(key));
   }
   for (const each of [{ directory }, ...places]) noteMoved(each.directory, shownAddress(url));
   await base.agree(COPIED, Buffer.from("yes"));
@@ -179,7 +179,7 @@ async function copyPartitions(
     if (result.status === "rejected") throw result.reason;
     return result.value;
   });
-  const key = await base.recall("identity.pem");
+  const key = await base.recall(IDENTITY);
   if (key !== undefined) writeFileSync(identityKeyPath(directory), key, FILE);
   writeLayout(directory, { ...layout, generation });
   forgetMoved(directory);

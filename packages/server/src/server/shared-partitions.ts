@@ -21,7 +21,8 @@ const RETRY_MS = 500;
 /** The name of the agreed value that `log copy` sets when all partitions have arrived. */
 export const COPIED = "is copied";
 const SECRET = "secret of the servers";
-const IDENTITY = "identity.pem";
+/** The name of the agreed value that contains the identity key. */
+export const IDENTITY = "identity.pem";
 /** The generation of the directories that hold copies of shared logs. New local logs start at 1. */
 export const SHARED_GENERATION = 0;
 
