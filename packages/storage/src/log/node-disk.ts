@@ -1,5 +1,6 @@
 import {
   closeSync,
+  existsSync,
   fdatasyncSync,
   fstatSync,
   fsyncSync,
@@ -57,17 +58,13 @@ export class NodeDisk implements Disk {
   }
 
   makeDirectory(directory: string): void {
-    const created = mkdirSync(directory, { recursive: true, mode: DIRECTORY_MODE });
-    if (created === undefined) return;
-
-    // A new directory is an entry in its parent, so sync each parent up to the first one that already existed.
-    let child = resolve(directory);
-    const outermost = resolve(created);
-    for (;;) {
-      this.syncDirectory(dirname(child));
-      if (child === outermost) return;
-      child = dirname(child);
-    }
+    // The path that `mkdirSync` returns cannot be compared with `directory`, because Windows spells it differently.
+    const missing: string[] = [];
+    for (let path = resolve(directory); path !== dirname(path) && !existsSync(path); path = dirname(path))
+      missing.push(path);
+    mkdirSync(directory, { recursive: true, mode: DIRECTORY_MODE });
+    // A new directory is an entry in its parent.
+    for (const path of missing) this.syncDirectory(dirname(path));
   }
 
   syncDirectory(directory: string): void {
