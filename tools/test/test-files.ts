@@ -155,7 +155,7 @@ export function testArguments(files: readonly string[], events: string, testTime
     "--test-isolation=none",
     `--test-timeout=${testTimeoutMs}`,
     ...preloaded.map((file) => `--import=${pathToFileURL(join(ROOT, file))}`),
-    `--test-reporter=${join(ROOT, "tools/test/event-reporter.ts")}`,
+    `--test-reporter=${pathToFileURL(join(ROOT, "tools/test/event-reporter.ts"))}`,
     `--test-reporter-destination=${events}`,
     ...files,
   ];
