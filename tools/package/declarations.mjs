@@ -1,7 +1,7 @@
 // Generates the library's type declarations, for its entry points and everything that they import.
 
 import { spawnSync } from "node:child_process";
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, posix } from "node:path";
 
 import { INSTALLED_NAMES } from "./entry-points.mjs";
@@ -65,9 +65,10 @@ function withInstalledNames(comment) {
 function workspaceExports(root) {
   return new Map(
     readdirSync(join(root, "packages")).flatMap((workspace) => {
-      const { name, exports = {} } = JSON.parse(
-        readFileSync(join(root, "packages", workspace, "package.json"), "utf8"),
-      );
+      // As in npm, only an entry with a manifest is a workspace.
+      const manifest = join(root, "packages", workspace, "package.json");
+      if (!existsSync(manifest)) return [];
+      const { name, exports = {} } = JSON.parse(readFileSync(manifest, "utf8"));
       return Object.entries(exports).map(([subpath, target]) => {
         const file = typeof target === "string" ? target : target.node;
         return [posix.join(name, subpath), posix.join("packages", workspace, file)];
