@@ -77,6 +77,7 @@ export class Database implements AsyncDisposable {
 export function sqliteDialect(path: string): Dialect {
   const file = new DatabaseSync(path, { timeout: BUSY_MS });
   if (path !== ":memory:") chmodSync(path, 0o600);
+  file.exec("PRAGMA fullfsync = ON"); // On macOS, a plain fsync leaves the data in the drive's cache.
   file.exec("PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA foreign_keys = ON;");
   return new WholeMigrations({ database: forKysely(file) });
 }

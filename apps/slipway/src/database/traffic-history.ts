@@ -27,6 +27,7 @@ const DAMAGED = new Set([11, 26]);
 const PRIMARY_CODE = 0xff;
 
 const SCHEMA = `
+  PRAGMA fullfsync = ON;
   PRAGMA journal_mode = WAL;
   PRAGMA synchronous = NORMAL;
   CREATE TABLE IF NOT EXISTS traffic (
