@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
+import { memoryWithPs } from "../processes/process-tools.ts";
 import { requireFreeSpace } from "../storage/free-space.ts";
 
 const MB = 1024 * 1024;
@@ -25,7 +26,7 @@ export interface BuildLimits {
   readonly logBytes: number;
   /** The maximum disk usage of a build's directory. */
   readonly diskBytes: number;
-  /** The maximum combined memory of a build's processes. Linux only. */
+  /** The maximum combined memory of a build's processes. Not enforced on Windows. */
   readonly memoryBytes: number;
   /**
    * The maximum number of concurrent builds. A build that has run longer than `turnMs` no longer counts toward this limit
@@ -103,7 +104,8 @@ export class LimitWatch implements Disposable {
       await requireFreeSpace(dirname(this.#directory), 0);
       const begin = performance.now();
       if (begin < this.#measureAt) return;
-      this.#memoryBytes = memoryOf(this.groups);
+      this.#memoryBytes =
+        process.platform === "darwin" ? await memoryWithPs(this.groups) : memoryOf(this.groups);
       if (this.#memoryBytes > memoryBytes) {
         this.#end(
           "build_oom",

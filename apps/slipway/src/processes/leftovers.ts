@@ -3,11 +3,14 @@
  * supervisor stops it. This module handles the case in which the watchdog or supervisor was killed but the program was not.
  *
  * Every program that Slipway starts has its owner directory in an environment variable, which its children inherit. The
- * holder of the data directory's lock may therefore kill every process with that variable. Linux only.
+ * holder of the data directory's lock may therefore kill every process with that variable. On Windows, the environment of
+ * another process cannot be read, so nothing is found.
  */
 
 import { readdirSync, readFileSync } from "node:fs";
 import { sep } from "node:path";
+
+import { findWithPs } from "./process-tools.ts";
 
 /** Set in every process that Slipway starts. Holds the data directory, or the subdirectory that the program belongs to. */
 export const OWNER_VARIABLE = "SLIPWAY_OWNER";
@@ -53,6 +56,7 @@ export function killMarked(mark: string): number {
 }
 
 function findByVariable(isMeant: (variable: string) => boolean): readonly number[] {
+  if (process.platform === "darwin") return findWithPs(isMeant).filter((pid) => pid !== process.pid);
   if (process.platform !== "linux") return [];
   return readdirSync("/proc")
     .filter((name) => /^\d+$/.test(name) && name !== String(process.pid))

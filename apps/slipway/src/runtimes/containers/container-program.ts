@@ -253,6 +253,7 @@ export class ContainerProgram {
   }
 
   #processes(): readonly number[] {
-    return findAllWithin(this.#run.home);
+    // On other systems, containers run in a virtual machine.
+    return process.platform === "linux" ? findAllWithin(this.#run.home) : [];
   }
 }

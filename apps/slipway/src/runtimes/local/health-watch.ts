@@ -112,7 +112,8 @@ async function untilHealthy(
       program.spec.image !== undefined && result.kind === "silent" && DROPPED.test(result.reason);
     if (result.kind === "absent" || isDropped) {
       if (clock.now() - searchedAt >= PORTS_INTERVAL_MS)
-        [others, searchedAt] = [portsOf(program), clock.now()];
+        [others, searchedAt] = [await portsOf(program), clock.now()];
+      if (ended.aborted) return;
       elsewhereSince = others.length === 0 ? undefined : (elsewhereSince ?? clock.now());
       const isHopeless = elsewhereSince !== undefined && clock.now() - elsewhereSince >= times.otherPortMs;
       onReason(absenceOf(program.ownPort, others) + advice, isHopeless);
@@ -171,7 +172,7 @@ function check({ spec, port }: WatchedProgram, isStarting = false): ReturnType<t
   return probe({ port, host: spec.host, path: spec.health, protocol: spec.protocol, isStarting });
 }
 
-function portsOf({ pid, home }: WatchedProgram): readonly number[] {
+async function portsOf({ pid, home }: WatchedProgram): Promise<readonly number[]> {
   return pid === undefined ? portsOfContainer(home) : portsOfGroup(pid);
 }
 

@@ -1,20 +1,23 @@
-/** Finds the TCP ports that a program listens on. Linux only. */
+/** Finds the TCP ports that a program listens on. Finds none on Windows, or in a container on macOS. */
 
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 
 import { findAllWithin } from "../../processes/leftovers.ts";
+import { portsWithLsof } from "../../processes/process-tools.ts";
 
 const LISTENING = "0A";
 const HEX = 16;
 
-/** Returns the ports that any process in the group listens on, in ascending order. Returns an empty list on other systems. */
-export function portsOfGroup(leader: number): readonly number[] {
+/** Returns the ports that any process in the group listens on, in ascending order. */
+export async function portsOfGroup(leader: number): Promise<readonly number[]> {
+  if (process.platform === "darwin") return portsWithLsof(leader);
   if (process.platform !== "linux") return [];
   return portsOf(processesOf(leader));
 }
 
 /** Returns the ports that an instance's container listens on, as seen from inside the container. */
 export function portsOfContainer(home: string): readonly number[] {
+  if (process.platform !== "linux") return [];
   return portsOf(findAllWithin(home).map(String).filter(isInContainer));
 }
 
