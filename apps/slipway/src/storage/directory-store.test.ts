@@ -53,6 +53,14 @@ describe("the tree store", () => {
   const tree = (name, files) => writeTree(join(root, name), files);
   const trees = (): string[] => readdirSync(join(root, "store", "trees"));
 
+  it("deletes a released tree after Finder has visited the store", async () => {
+    const { digest } = await store.put(tree("source", { a: "a" }), "shop-1", ALL);
+    for (const path of ["", digest.slice("sha256:".length)])
+      writeFileSync(join(root, "store", "holders", path, ".DS_Store"), "");
+    await store.release("shop-1");
+    assert.deepEqual(trees(), []);
+  });
+
   it("preserves file and directory permissions, and keeps the stored data private", async () => {
     const source = tree("source", { ".env": "KEY=1", "keys/a": "a", "shared.txt": "" });
     chmodSync(join(source, ".env"), 0o600);

@@ -8,6 +8,7 @@ import { TerminalError } from "@holdfast/sdk";
 import { StoreUnavailableError, type Blobs } from "../model/interfaces/blobs.ts";
 import type { LeaveOut, PutOptions, Tree, TreeStore } from "../model/interfaces/tree-store.ts";
 import { ALGORITHM, digestOfPacked, packInto, unpackFrom } from "./archive-file.ts";
+import { FINDER_FILE } from "./finder-file.ts";
 import { FolderBlobs } from "./folder-blobs.ts";
 import { diskFull, isDiskFull } from "./free-space.ts";
 import { packTree } from "./tar-writer.ts";
@@ -121,7 +122,7 @@ export class DirectoryStore implements TreeStore {
 
   async release(holder: string): Promise<void> {
     await this.#inTurn(async () => {
-      const all = await readdir(this.#path("holders"));
+      const all = await namesIn(this.#path("holders"));
       for (const hex of all) await rm(this.#path("holders", hex, holder), { force: true });
       try {
         for (const hex of all) await this.#deleteIfUnheld(hex, this.#blobs);
@@ -134,7 +135,7 @@ export class DirectoryStore implements TreeStore {
 
   async #deleteIfUnheld(hex: string, blobs: Blobs): Promise<void> {
     const holders = this.#path("holders", hex);
-    if (existsSync(holders) && (await readdir(holders)).length > 0) return;
+    if (existsSync(holders) && (await namesIn(holders)).length > 0) return;
     await blobs.delete(keyOf(hex));
     await rm(holders, { recursive: true, force: true });
   }
@@ -155,6 +156,10 @@ export function isOfStore(error: unknown): boolean {
   return (
     error instanceof StoreUnavailableError || (error instanceof TerminalError && error.code === "not_stored")
   );
+}
+
+async function namesIn(directory: string): Promise<readonly string[]> {
+  return (await readdir(directory)).filter((name) => name !== FINDER_FILE);
 }
 
 function keyOf(hex: string): string {

@@ -5,6 +5,7 @@ import { dirname, join, relative, sep } from "node:path";
 
 import type { BlobFacts, BlobRange, Blobs } from "../model/interfaces/blobs.ts";
 import { checkedFolder, checkedKey, verified } from "./blob-checks.ts";
+import { FINDER_FILE } from "./finder-file.ts";
 import { diskFull, isDiskFull, requireFreeSpace } from "./free-space.ts";
 import { PIECE_BYTES } from "./tar-writer.ts";
 
@@ -72,7 +73,7 @@ export class FolderBlobs implements Blobs {
     const path = join(this.#directory, checkedFolder(folder));
     const entries = await readdir(path, { recursive: true, withFileTypes: true }).catch(unlessMissing);
     return (entries ?? [])
-      .filter((entry) => entry.isFile())
+      .filter((entry) => entry.isFile() && entry.name !== FINDER_FILE)
       .map(({ parentPath, name }) => relative(this.#directory, join(parentPath, name)).replaceAll(sep, "/"))
       .toSorted();
   }

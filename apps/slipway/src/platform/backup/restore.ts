@@ -12,6 +12,7 @@ import { join, resolve } from "node:path";
 import { BackupVersionError, restoreBackup, StoreFormatError } from "@holdfast/server";
 
 import { migrations } from "../../database/migrations.ts";
+import { FINDER_FILE } from "../../storage/finder-file.ts";
 import { syncDirectory } from "../../storage/folder-blobs.ts";
 import { PIECE_BYTES } from "../../storage/tar-writer.ts";
 import { CONFIG_FILE } from "../config-file.ts";
@@ -29,7 +30,15 @@ const PARTS = [ROWS, "engine", "secrets.key", "certificates", "uploads", "store"
  * Entries that are ignored when checking whether the directory is empty. They come from the lock, the file system or the
  * operator's initial setup.
  */
-const NO_DATA = ["lock.db", "lock.db-journal", "run.json", ".gitignore", "lost+found", CONFIG_FILE];
+const NO_DATA = [
+  "lock.db",
+  "lock.db-journal",
+  "run.json",
+  ".gitignore",
+  "lost+found",
+  FINDER_FILE,
+  CONFIG_FILE,
+];
 const PRIVATE_FOLDER = 0o700;
 
 /** A backup in a file or a bucket. A restore reads it twice: first to verify it, and then to unpack it. */

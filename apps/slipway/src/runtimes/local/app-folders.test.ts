@@ -69,6 +69,15 @@ it("nothing is unpacked in advance while the regions clean up after the previous
   assert.equal(has("v2", "server.js"), "listen()");
 });
 
+it("browsing the data directory in Finder creates neither a deployment nor application data", async (t) => {
+  const { directory, folders, start } = open(t);
+  await start("v1");
+  for (const path of ["apps", "apps/v1/app", "apps/v1/app/uploads", "files/shop/data"])
+    write(join(directory, path), { ".DS_Store": "view settings" });
+  assert.deepEqual(await folders.list(), [{ deployment: "v1", instances: ["fra.0"] }]);
+  assert.equal(await folders.keepsFiles("v1"), false);
+});
+
 it("a worker restarts during a backup without interrupting it", async (t) => {
   const { folders, start } = open(t);
   for (const name of ["fra.0", "fra.mail.0"]) {

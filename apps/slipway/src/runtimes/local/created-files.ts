@@ -13,6 +13,8 @@ import { closeSync, type Dirent, openSync, readSync, type Stats } from "node:fs"
 import { lstat, mkdir, readdir, rename, rm, rmdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
+import { FINDER_FILE } from "../../storage/finder-file.ts";
+
 /**
  * Matches directories that a build tool owns and empties on each build. They never contain data, regardless of file names.
  * For example, Next.js writes rendered pages into `.next` at run time, and those pages would be stale in the next version.
@@ -122,7 +124,7 @@ export async function withoutReplaced(from: string, root: string, contents: Cont
 export async function moveOver(from: string, to: string): Promise<void> {
   const [source, target] = [await lstat(from), await lstat(to).catch(() => undefined)];
   if (source.isDirectory() && target?.isDirectory() === true) {
-    for (const { name } of await entriesOf(from)) await moveOver(join(from, name), join(to, name));
+    for (const name of await readdir(from)) await moveOver(join(from, name), join(to, name));
     await rmdir(from);
     return;
   }
@@ -132,10 +134,10 @@ export async function moveOver(from: string, to: string): Promise<void> {
   await rename(from, to);
 }
 
-/** Returns a directory's entries, or an empty list if it does not exist. */
+/** Returns a directory's entries without `FINDER_FILE`, or an empty list if it does not exist. */
 export async function entriesOf(folder: string): Promise<readonly Dirent[]> {
   try {
-    return await readdir(folder, { withFileTypes: true });
+    return (await readdir(folder, { withFileTypes: true })).filter(({ name }) => name !== FINDER_FILE);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
     throw error;

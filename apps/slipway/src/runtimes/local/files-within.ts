@@ -2,6 +2,8 @@ import type { Stats } from "node:fs";
 import { lstat, opendir } from "node:fs/promises";
 import { join } from "node:path";
 
+import { FINDER_FILE } from "../../storage/finder-file.ts";
+
 /** Yields the stats of every file at or below `path`, excluding directories. Yields nothing if the path does not exist. */
 export async function* filesWithin(path: string): AsyncGenerator<Stats> {
   const stats = await lstat(path).catch(() => undefined);
@@ -14,7 +16,7 @@ export async function* filesWithin(path: string): AsyncGenerator<Stats> {
     if (error.code !== "ENOENT") throw error;
     return [];
   });
-  for await (const { name } of entries) yield* filesWithin(join(path, name));
+  for await (const { name } of entries) if (name !== FINDER_FILE) yield* filesWithin(join(path, name));
 }
 
 export async function hasFile(path: string): Promise<boolean> {
