@@ -1,12 +1,13 @@
 import { existsSync, readdirSync } from "node:fs";
-import { join, posix } from "node:path";
+import { join, posix, sep } from "node:path";
 
 import { detectFailed } from "../app-files/manifest.ts";
 import { readText, skimText } from "../app-files/text-files.ts";
+import { isCmd, quoteArgument } from "./host-shell.ts";
 import type { LanguagePlan, Place } from "./language-plan.ts";
-import { OWN_FOLDER, quote } from "./site.ts";
+import { OWN_FOLDER } from "./site.ts";
 
-const PROGRAM = `${OWN_FOLDER}/program`;
+const PROGRAM = isCmd ? `${OWN_FOLDER}\\program.exe` : `${OWN_FOLDER}/program`;
 
 /**
  * Plans a Go build, or returns undefined if there is no go.mod. The artifact keeps the program's other files, such as
@@ -18,9 +19,9 @@ export function planGo({ root, folder }: Place): LanguagePlan | undefined {
   if (module === undefined) return undefined;
   return {
     install: [],
-    build: [{ command: `go build -o ${PROGRAM} ${quote(mainPackage(directory, module))}`, folder }],
+    build: [{ command: `go build -o ${PROGRAM} ${quoteArgument(mainPackage(directory, module))}`, folder }],
     isServer: true,
-    findStart: () => ({ command: `./${PROGRAM}` }),
+    findStart: () => ({ command: `.${sep}${PROGRAM}` }),
   };
 }
 

@@ -3,6 +3,7 @@ import { join } from "node:path";
 
 import type { Manifest } from "../app-files/manifest.ts";
 import { readText } from "../app-files/text-files.ts";
+import { isCmd } from "./host-shell.ts";
 
 export interface Installer {
   /** The npm package that provides the package manager, such as "pnpm@10.0.0". Undefined for npm itself. */
@@ -53,7 +54,7 @@ function yarn(root: string, version: string | undefined): Installer {
   // In CI, newer Yarn versions do not write a lock file unless explicitly allowed to.
   const [first, later] = isLocked ? [" --frozen-lockfile", " --immutable"] : ["", " --no-immutable"];
   // Without a lock file, newer Yarn versions search the parent directories for the project.
-  const mark = lock === undefined && !isFirst ? "touch yarn.lock && " : "";
+  const mark = lock === undefined && !isFirst ? `${isCmd ? "type nul >" : "touch"} yarn.lock && ` : "";
   return {
     tool: isFirst ? `${YARN}@${version ?? "1"}` : `${YARN_BERRY}@${version ?? "4"}`,
     install: `${mark}yarn install${isFirst ? first : later}`,

@@ -3,10 +3,11 @@ import { join } from "node:path";
 
 import { type Manifest, readManifest } from "../app-files/manifest.ts";
 import { skimText } from "../app-files/text-files.ts";
+import { inSequence, isCmd, quoteArgument } from "./host-shell.ts";
 import { installerOf } from "./installer.ts";
 import type { LanguagePlan, Place, Start, Step } from "./language-plan.ts";
 import { otherNodeWarnings } from "./node-version.ts";
-import { findSite, quote } from "./site.ts";
+import { findSite } from "./site.ts";
 import { neededPackages } from "./workspace.ts";
 
 /** Entry points to try, in order, if there is no start script. */
@@ -28,7 +29,7 @@ const DEVELOPMENT_SERVER =
 const WRAPPERS =
   /^(\w+=("[^"]*"|'[^']*'|\S*)\s+|(cross-env|env|npx|exec|(pnpm|npm|yarn) exec)\s+(-\S+\s+)*|(dotenv|env-cmd)\s+(-[ef]\s+\S+\s+)*(--\s+)?|(\.\/)?node_modules\/\.bin\/)+/;
 /** Next.js reads PORT from the environment but not HOST. Without `--hostname` it would listen on all interfaces. */
-const NEXT = 'next start --hostname "${HOST:-127.0.0.1}"';
+const NEXT = isCmd ? "next start --hostname %HOST%" : 'next start --hostname "${HOST:-127.0.0.1}"';
 /** The name of the npm script that builds a package. */
 const BUILD = "build";
 
@@ -108,7 +109,7 @@ function startOf(directory: string, manifest: Manifest | undefined): Start | und
     if (/^next start\b/.test(script) && isExported(directory)) return undefined;
     const before = manifest?.scripts["prestart"];
     const command = script === "next start" ? NEXT : script;
-    return { command: before === undefined ? command : `(${before}) || exit; ${command}` };
+    return { command: before === undefined ? command : inSequence(before, command) };
   }
   for (const [server, mark] of BUILT_SERVERS) {
     if (existsSync(join(directory, server)) && existsSync(join(directory, mark)))
@@ -116,7 +117,7 @@ function startOf(directory: string, manifest: Manifest | undefined): Start | und
   }
   if (existsSync(join(directory, ".next", "BUILD_ID")) && !isExported(directory)) return { command: NEXT };
   const entry = entryOf(directory, manifest);
-  return entry === undefined ? undefined : { command: `node ${quote(entry)}` };
+  return entry === undefined ? undefined : { command: `node ${quoteArgument(entry)}` };
 }
 
 /** Returns whether Next.js has exported a static site, which `next start` cannot serve. */

@@ -3,6 +3,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
+import { quoteArgument } from "./host-shell.ts";
 import type { Start } from "./language-plan.ts";
 
 /** The directory in an artifact for files that Slipway adds. */
@@ -40,10 +41,5 @@ function angularFolders(directory: string, folder: string): readonly string[] {
  */
 export function siteStart(folder: string): Start {
   const files = { [SERVER_PATH]: readFileSync(SERVER, "utf8") };
-  return { command: `node ${SERVER_PATH} ${quote(folder)}`, files, isSite: true };
-}
-
-/** Quotes a string as a single shell argument. */
-export function quote(text: string): string {
-  return /^[\w./@%+=:,-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
+  return { command: `node ${SERVER_PATH} ${quoteArgument(folder)}`, files, isSite: true };
 }

@@ -1,10 +1,15 @@
-import { mkdirSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { delimiter, dirname, join } from "node:path";
 
+import { quotePosix } from "./host-shell.ts";
 import type { Plan } from "./plan.ts";
-import { OWN_FOLDER, quote } from "./site.ts";
+import { OWN_FOLDER } from "./site.ts";
 
 const FILE = `${OWN_FOLDER}/environment.sh`;
+/** Stored builds contain this prefix and the file, in the same format on every platform. */
+const PREFIX = `. ./${FILE}; `;
+/** Matches the two kinds of statement that `addStartFiles` writes. A quoted value can span lines. */
+const EXPORT = /export (?:PATH="(?<path>.*)\$PATH"|(?<name>\w+)=(?<value>(?:'[^']*'|\\'|[^'\\\n])*))\n/gy;
 
 /**
  * Adds the files that an application needs to start. Returns a prefix for the application's command lines. The prefix sets
@@ -12,12 +17,12 @@ const FILE = `${OWN_FOLDER}/environment.sh`;
  */
 export function addStartFiles(
   directory: string,
-  plan: Plan,
+  plan: Pick<Plan, "environment" | "path" | "files">,
   files: Readonly<Record<string, string>>,
 ): string {
   const variables = Object.entries(plan.environment)
     .filter(([name]) => /^[a-z_]\w*$/i.test(name)) // A shell accepts no other variable names.
-    .map(([name, value]) => `export ${name}=${quote(value)}\n`);
+    .map(([name, value]) => `export ${name}=${quotePosix(value)}\n`);
   const path = plan.path.map((folder) => `$PWD/${folder}:`).join("");
   const lines = path === "" ? variables : [`export PATH="${path}$PATH"\n`, ...variables];
   const isNeeded = lines.length > 0;
@@ -26,5 +31,26 @@ export function addStartFiles(
     mkdirSync(dirname(join(directory, name)), { recursive: true });
     writeFileSync(join(directory, name), content);
   }
-  return isNeeded ? `. ./${FILE}; ` : "";
+  return isNeeded ? PREFIX : "";
+}
+
+interface Command {
+  readonly commandLine: string;
+  readonly environment: Readonly<Record<string, string>>;
+}
+
+/** Removes the prefix of `addStartFiles` from a command and applies it to the environment, because cmd.exe cannot run it. */
+export function applyStartFile(directory: string, command: Command): Command {
+  if (!command.commandLine.startsWith(PREFIX)) return command;
+  const environment = { ...command.environment };
+  for (const { groups = {} } of readFileSync(join(directory, FILE), "utf8").matchAll(EXPORT)) {
+    const { path = "", name, value = "" } = groups;
+    if (name === undefined) {
+      const folders = [...path.matchAll(/\$PWD\/([^:]*):/g)].map(([, folder = ""]) =>
+        join(directory, folder),
+      );
+      environment["PATH"] = [...folders, environment["PATH"]].join(delimiter);
+    } else environment[name] = value.replaceAll(/'([^']*)'|\\(')/g, "$1$2");
+  }
+  return { commandLine: command.commandLine.slice(PREFIX.length), environment };
 }

@@ -3,8 +3,9 @@ import { accessSync, constants, existsSync, renameSync } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
 import { delimiter, join } from "node:path";
 
+import { detectFailed } from "../app-files/manifest.ts";
+import { quoteArgument } from "./host-shell.ts";
 import { UV } from "./python-plan.ts";
-import { quote } from "./site.ts";
 
 /** Runs a command line in a directory. Rejects if the command fails. */
 export type RunCommand = (command: string, directory: string) => Promise<void>;
@@ -27,6 +28,10 @@ export class Toolbox {
   async prepare(tools: readonly string[], path: string, run: RunCommand): Promise<readonly string[]> {
     const folders: string[] = [];
     for (const tool of tools) {
+      if (tool === UV && process.platform === "win32")
+        throw detectFailed(
+          "Slipway cannot build Python applications on Windows. Run Slipway in WSL instead.",
+        );
       if (tool === UV && isOnPath(UV, path)) continue;
       folders.push(await this.#install(tool, run));
     }
@@ -45,7 +50,7 @@ export class Toolbox {
       const command =
         tool === UV
           ? `python3 -m pip install --quiet --disable-pip-version-check --target . ${UV}`
-          : `npm install --prefix . --no-audit --no-fund --loglevel=error ${quote(tool)}`;
+          : `npm install --prefix . --no-audit --no-fund --loglevel=error ${quoteArgument(tool)}`;
       await run(command, aside);
       // Another build might have installed the tool in the meantime. Builds install tools independently, so that one hung
       // installation cannot block other builds.

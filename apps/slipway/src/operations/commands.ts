@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 
-import { quote } from "../builders/site.ts";
+import { quotePosix } from "../builders/host-shell.ts";
 import { nameOfEnvironment, recordDeed } from "../database/audit.ts";
 import type { CommandOutput, RunningCommand } from "../model/interfaces/region.ts";
 import { ownCommand, parsePlan } from "../model/plan.ts";
@@ -58,7 +58,7 @@ export class Commands {
     if (sleeping.status !== "ready") await new Environments(this.#core).wake(environmentId, { actor });
     const { deployment, plan } = await this.#live(environmentId);
     if (plan.image === undefined) requireHostAccess?.();
-    const text = words.map(quote).join(" ");
+    const text = words.map(quotePosix).join(" ");
     await database.change(async (change) => {
       const target = await nameOfEnvironment(change, environmentId);
       const detail = { command: text.slice(0, RECORDED_LETTERS), deployment };

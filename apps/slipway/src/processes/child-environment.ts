@@ -13,6 +13,7 @@ const SHARED = new RegExp(
     "https?_proxy|all_proxy|no_proxy|SSL_CERT_FILE|SSL_CERT_DIR|NODE_EXTRA_CA_CERTS",
     "SystemRoot|SystemDrive|windir|ComSpec|PATHEXT|OS|USERPROFILE|HOMEDRIVE|HOMEPATH|APPDATA|LOCALAPPDATA",
     "ProgramData|ProgramFiles(\\(x86\\))?|NUMBER_OF_PROCESSORS|PROCESSOR_ARCHITECTURE",
+    "ProgramW6432|CommonProgramFiles(\\(x86\\))?|ALLUSERSPROFILE|COMPUTERNAME|USERNAME|USERDOMAIN",
   ].join("|")})$`,
   "i",
 );

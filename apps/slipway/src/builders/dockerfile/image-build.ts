@@ -25,9 +25,9 @@ import { piecesOf } from "../../storage/folder-blobs.ts";
 import { BUILD_VARIABLE, cacheScope } from "../build-environment.ts";
 import type { BuildLog } from "../build-log.ts";
 import type { Build } from "../build.ts";
+import { quotePosix } from "../host-shell.ts";
 import { runStep } from "../run-step.ts";
 import { settingsOfImage } from "../settings-of-image.ts";
-import { quote } from "../site.ts";
 import { unsetVariablesWarning } from "../unset-variables.ts";
 import { baseLogins } from "./base-logins.ts";
 import { baseTriggers } from "./base-triggers.ts";
@@ -233,7 +233,7 @@ export class ImageBuilds {
     return this.#storages.use(storage, async ({ options, temporary }) => {
       const environment = { ...bases, ...this.#environment, TMPDIR: temporary, [BUILD_VARIABLE]: root };
       const run = (command: string, ...more: readonly string[]): Promise<void> => {
-        const commandLine = ["buildah", ...options, ...more].map(quote).join(" ");
+        const commandLine = ["buildah", ...options, ...more].map(quotePosix).join(" ");
         return runStep({ command, commandLine, directory: root, environment, log, watch, signal });
       };
       const pull = (image: string): Promise<string | undefined> =>

@@ -2,6 +2,8 @@ import { join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
+import { isCmd } from "../../builders/host-shell.ts";
+import { applyStartFile } from "../../builders/start-environment.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import { childEnvironment } from "../../processes/child-environment.ts";
 import type { Containers } from "../containers/containers.ts";
@@ -54,9 +56,10 @@ export async function startProgram(
   );
   const home = folders.homeOf(spec.deployment, name);
   const graceMs = spec.graceMs ?? options.graceMs;
+  const command = { commandLine, environment: place.environment };
   return SupervisedProcess.start(home, {
     ...place,
-    commandLine,
+    ...(isCmd ? applyStartFile(place.directory, command) : command),
     log,
     lingerMs,
     graceMs,
