@@ -47,6 +47,7 @@ export class GuardedProcess {
       env: environment,
       stdio: ["pipe", output, output],
       detached: true,
+      windowsHide: true,
     });
     return new GuardedProcess(child);
   }

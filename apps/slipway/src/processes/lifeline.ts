@@ -34,7 +34,7 @@ import {
 import { flushCompileCache, getCompileCacheDir } from "node:module";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { dirname, join, parse } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 
 /** How long a process keeps running without a holder, unless its starter sets a limit. */
@@ -195,7 +195,8 @@ function launch(
   fail: (reason: string) => void,
 ): void {
   const child = spawn(process.execPath, args, {
-    cwd: directory,
+    // Windows cannot delete or rename the working directory of a process.
+    cwd: process.platform === "win32" ? parse(directory).root : directory,
     env: { ...compileCache(), ...environment },
     stdio,
     detached: true,

@@ -1,6 +1,8 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { constants } from "node:os";
 
+import { killWindowsTree } from "./windows-tree.ts";
+
 /** How long to wait for remaining output after a program exits. Its child processes may keep the output streams open forever. */
 const LAST_WORDS_MS = 1_000;
 /** For a program killed by a signal, shells report this number plus the signal number as the exit code. */
@@ -31,10 +33,12 @@ export class Program {
   readonly pid: number | undefined;
   /** Resolves when the whole process group has exited and its output has been read. */
   readonly exited: Promise<ProgramEnd>;
+  readonly #child: ChildProcess;
   /** The timers that kill the program after a grace period. */
   readonly #overdue: NodeJS.Timeout[] = [];
 
   private constructor(child: ChildProcess, onOutput: (data: Uint8Array) => void) {
+    this.#child = child;
     this.pid = child.pid;
     for (const output of [child.stdout, child.stderr]) {
       output?.on("data", onOutput).on("error", () => undefined); // A "close" event follows.
@@ -71,10 +75,7 @@ export class Program {
 
   /** Asks the program to exit, and kills it after `graceMs`. Calling this again can only shorten the grace period. */
   end(graceMs: number): void {
-    if (isWindows) {
-      spawn("taskkill", ["/pid", String(this.pid), "/T", "/F"], { stdio: "ignore" });
-      return;
-    }
+    if (isWindows) return killWindowsTree(this.#child);
     if (this.#overdue.length === 0) signalGroup(this.pid, "SIGTERM");
     this.#overdue.push(setTimeout(() => signalGroup(this.pid, "SIGKILL"), graceMs));
   }

@@ -8,6 +8,8 @@
 
 import { spawn } from "node:child_process";
 
+import { killWindowsTree } from "./windows-tree.ts";
+
 const EXIT_SIGNALLED = 128;
 const [graceMs, commandLine] = process.argv.slice(2);
 if (graceMs === undefined || commandLine === undefined)
@@ -20,6 +22,7 @@ let isEnding = false;
 // to shut down. Unlike an ignored signal, a trap is not inherited by the program.
 const program = spawn(isWindows ? commandLine : `trap : TERM; ${commandLine}`, {
   shell: true,
+  windowsHide: true,
   stdio: ["ignore", "inherit", "inherit"],
 });
 program.on("error", (error) => {
@@ -41,10 +44,7 @@ process.stdin.resume();
 function end(): void {
   if (isEnding) return;
   isEnding = true;
-  if (isWindows) {
-    spawn("taskkill", ["/pid", String(program.pid), "/T", "/F"], { stdio: "ignore" });
-    return;
-  }
+  if (isWindows) return killWindowsTree(program);
   signalGroup("SIGTERM");
   setTimeout(() => signalGroup("SIGKILL"), Number(graceMs));
 }

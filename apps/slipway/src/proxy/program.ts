@@ -137,6 +137,7 @@ function replace(args: readonly string[], holder: Socket): void {
   const next = spawn(process.execPath, args, {
     stdio: ["ignore", "inherit", "inherit", "ipc"],
     detached: true,
+    windowsHide: true,
   });
   // Logging is enough, because Slipway detects that the successor does not respond.
   next.on("error", (error) => console.error(error.message));
