@@ -1,9 +1,10 @@
 import { createHash, randomBytes } from "node:crypto";
-import { mkdir, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import type { BuildRequest, Built } from "../model/interfaces/builder.ts";
 import type { TreeStore } from "../model/interfaces/tree-store.ts";
+import { renameWithRetry } from "../storage/rename-with-retry.ts";
 import { cacheScope } from "./build-environment.ts";
 
 /** The cache version. Increment it whenever a change to Slipway alters the build output for the same source. */
@@ -58,7 +59,7 @@ export class BuildCache {
     await mkdir(this.#directory, { recursive: true });
     const aside = `${path}.${randomBytes(4).toString("hex")}`;
     await writeFile(aside, JSON.stringify({ built, links: linksOf(request) } satisfies Entry));
-    await rename(aside, path);
+    await renameWithRetry(aside, path);
   }
 
   #pathOf(request: BuildRequest): string {

@@ -6,7 +6,7 @@
  * record has the same start and takes precedence. Bytes that no record covers have no known time.
  */
 
-import { closeSync, fstatSync, ftruncateSync, openSync, readSync, writeSync } from "node:fs";
+import { closeSync, fstatSync, openSync, readSync, truncateSync, writeSync } from "node:fs";
 
 const RECORD_BYTES = 16;
 const END_AT = 4;
@@ -33,7 +33,7 @@ export class LogTimesWriter {
   record(start: number, end: number, at: number): void {
     try {
       this.#file ??= this.#open();
-      if (start === 0) this.#truncate(this.#file, 0); // Existing records belong to a log that was deleted.
+      if (start === 0) this.#truncate(0); // Existing records belong to a log that was deleted.
       this.#record.writeUInt32LE(start, 0);
       this.#record.writeUInt32LE(end, END_AT);
       this.#record.writeDoubleLE(at, TIME_AT);
@@ -54,12 +54,12 @@ export class LogTimesWriter {
     const file = (this.#file = openSync(this.#path, "a", PRIVATE_MODE));
     this.size = fstatSync(file).size;
     const partial = this.size % RECORD_BYTES;
-    if (partial > 0) this.#truncate(file, this.size - partial);
+    if (partial > 0) this.#truncate(this.size - partial);
     return file;
   }
 
-  #truncate(file: number, size: number): void {
-    ftruncateSync(file, size);
+  #truncate(size: number): void {
+    truncateSync(this.#path, size); // Windows cannot truncate through a descriptor that appends.
     this.size = size;
   }
 }

@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
-import { mkdir, readdir, rename, rm } from "node:fs/promises";
+import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
@@ -8,6 +8,7 @@ import { TerminalError } from "@holdfast/sdk";
 import { skimText } from "../app-files/text-files.ts";
 import { reasonOf } from "../model/error-reason.ts";
 import { requireFreeSpace } from "../storage/free-space.ts";
+import { renameWithRetry } from "../storage/rename-with-retry.ts";
 import { SourceBudget } from "../storage/source-budget.ts";
 import { PIECE_BYTES } from "../storage/tar-writer.ts";
 import { readGitLines, runGit, type GitOptions } from "./run-git.ts";
@@ -110,7 +111,7 @@ export class Repositories {
       );
       // Git sees a pack only once its index exists.
       for (const end of [".pack", ".idx"])
-        await rename(incoming + end, join(this.pathOf(project), "objects", "pack", name + end));
+        await renameWithRetry(incoming + end, join(this.pathOf(project), "objects", "pack", name + end));
     } finally {
       for (const end of [".pack", ".idx", ".rev"]) await rm(incoming + end, { force: true });
     }

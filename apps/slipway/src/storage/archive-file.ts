@@ -69,11 +69,12 @@ export async function unpackFrom(
   packed: AsyncIterable<Uint8Array>,
   directory: string,
   budget?: SourceBudget,
+  finalDirectory = directory,
 ): Promise<string> {
   const hash = createHash(ALGORITHM);
   const pieces = tarOf(packed, hash);
   try {
-    await unpackTree(pieces, directory, budget);
+    await unpackTree(pieces, directory, budget, finalDirectory);
   } finally {
     await pieces.return();
   }

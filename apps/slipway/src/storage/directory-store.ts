@@ -1,6 +1,6 @@
 import { createHash, randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
-import { mkdir, readdir, rename, rm, writeFile } from "node:fs/promises";
+import { mkdir, readdir, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
@@ -11,6 +11,7 @@ import { ALGORITHM, digestOfPacked, packInto, unpackFrom } from "./archive-file.
 import { FINDER_FILE } from "./finder-file.ts";
 import { FolderBlobs } from "./folder-blobs.ts";
 import { diskFull, isDiskFull } from "./free-space.ts";
+import { renameWithRetry } from "./rename-with-retry.ts";
 import { packTree } from "./tar-writer.ts";
 
 const SHOWN_DIGITS = 12;
@@ -91,10 +92,10 @@ export class DirectoryStore implements TreeStore {
     const aside = `${directory}.${randomBytes(4).toString("hex")}`;
     await mkdir(aside, { recursive: true });
     try {
-      const actual = await unpackFrom(await this.#read(hex), aside);
+      const actual = await unpackFrom(await this.#read(hex), aside, undefined, directory);
       if (actual !== hex) throw new Error(`The actual digest is ${actual}.`);
       await mkdir(dirname(directory), { recursive: true });
-      await rename(aside, directory);
+      await renameWithRetry(aside, directory);
     } catch (error) {
       await rm(aside, { recursive: true, force: true });
       const isDamaged = !isOfStore(error) && (await this.#isDamaged(hex));

@@ -1,12 +1,13 @@
 import { randomBytes } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { chmod, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
+import { chmod, mkdir, open, readdir, rm, stat } from "node:fs/promises";
 import { dirname, join, relative, sep } from "node:path";
 
 import type { BlobFacts, BlobRange, Blobs } from "../model/interfaces/blobs.ts";
 import { checkedFolder, checkedKey, verified } from "./blob-checks.ts";
 import { FINDER_FILE } from "./finder-file.ts";
 import { diskFull, isDiskFull, requireFreeSpace } from "./free-space.ts";
+import { renameWithRetry } from "./rename-with-retry.ts";
 import { PIECE_BYTES } from "./tar-writer.ts";
 
 const PRIVATE_FOLDER = 0o700;
@@ -52,7 +53,7 @@ export class FolderBlobs implements Blobs {
   async moveIn(key: string, file: string): Promise<void> {
     const path = this.#pathOf(key);
     const made = await mkdir(dirname(path), { recursive: true });
-    await rename(file, path);
+    await renameWithRetry(file, path);
     // Also sync the parent of each newly created directory.
     const top = dirname(made ?? path);
     for (let folder = dirname(path); folder.length >= top.length; folder = dirname(folder))

@@ -1,6 +1,6 @@
 import { createHash, randomBytes } from "node:crypto";
 import { constants } from "node:fs";
-import { copyFile, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
+import { copyFile, mkdir, open, readdir, rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
@@ -8,6 +8,7 @@ import { TerminalError } from "@holdfast/sdk";
 import type { AddressOptions, ObjectFacts, ObjectStore } from "../model/interfaces/object-store.ts";
 import type { Secrets } from "../model/interfaces/secrets.ts";
 import { requireFreeSpace } from "./free-space.ts";
+import { renameWithRetry } from "./rename-with-retry.ts";
 import { TREE_BYTES_MAX } from "./tar-writer.ts";
 
 const SEALED_FOR = "upload";
@@ -46,7 +47,7 @@ export class FolderObjects implements ObjectStore {
     const part = join(this.#directory, `${key}.${randomBytes(SUFFIX_BYTES).toString("hex")}${PART}`);
     try {
       const facts = await writeUpload(part, content);
-      await rename(part, join(this.#directory, key + SEPARATOR + facts.sha256));
+      await renameWithRetry(part, join(this.#directory, key + SEPARATOR + facts.sha256));
       return facts;
     } finally {
       await rm(part, { force: true });

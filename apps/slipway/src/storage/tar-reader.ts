@@ -2,7 +2,7 @@
 
 import { chmodSync, existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
-import { dirname, join, posix, sep } from "node:path";
+import { dirname, join, posix, sep, toNamespacedPath } from "node:path";
 import { setImmediate } from "node:timers/promises";
 
 import { requireFreeSpace } from "./free-space.ts";
@@ -15,6 +15,7 @@ import {
   PERMISSIONS,
   PIECE_BYTES,
 } from "./tar-writer.ts";
+import { createWindowsLinks, isWindowsPath } from "./windows-files.ts";
 
 /** PATH_MAX on Linux. */
 const PATH_BYTES_MAX = 4096;
@@ -23,7 +24,7 @@ const SLICE_MS = 10;
 
 /**
  * Unpacks a tree archive into `directory`, which must exist and be empty. Small files are written synchronously (see
- * `tar-writer.ts`). A user-supplied archive requires a `budget`.
+ * `tar-writer.ts`). A user-supplied archive requires a `budget`. Pass `finalDirectory` if `directory` will be renamed.
  *
  * Links are created last, and only in directories that existed before the first link, so no write follows a link.
  */
@@ -31,6 +32,7 @@ export async function unpackTree(
   tar: AsyncIterable<Uint8Array>,
   directory: string,
   budget?: SourceBudget,
+  finalDirectory = directory,
 ): Promise<void> {
   const links: { readonly name: string; readonly path: string; readonly target: string }[] = [];
   const folders: { readonly path: string; readonly mode: number }[] = [];
@@ -44,8 +46,11 @@ export async function unpackTree(
     const mode = entry.mode & (type === "directory" ? FOLDER_PERMISSIONS : PERMISSIONS);
     budget?.count(1, size);
     await budget?.requireSpace();
-    if (type === "file") await writeContent(entry, path, mode | OWNER_READS, budget);
-    else if (type === "directory") {
+    if (type === "file") {
+      await writeContent(entry, path, mode | OWNER_READS, budget).catch((error: NodeJS.ErrnoException) => {
+        throw error.code === "EEXIST" ? duplicateName(name, error) : error;
+      });
+    } else if (type === "directory") {
       const first = mkdirSync(path, { recursive: true }) ?? path;
       // Parent directories that the archive does not list also count against the budget.
       budget?.count(Math.max(0, depthOf(path) - depthOf(first)), 0);
@@ -61,9 +66,13 @@ export async function unpackTree(
       );
     await pace();
   }
-  for (const { path, target } of links) {
-    symlinkSync(target, path);
-    await pace();
+  if (process.platform === "win32") {
+    for (const _ of createWindowsLinks(links, directory, finalDirectory)) await pace();
+  } else {
+    for (const { path, target } of links) {
+      symlinkSync(target, path);
+      await pace();
+    }
   }
   for (const { path, mode } of folders) {
     if (mode !== usualFolderMode) chmodSync(path, mode);
@@ -82,7 +91,10 @@ function pacer(): () => Promise<void> {
 }
 
 function depthOf(path: string): number {
-  return path.split(sep).filter((part) => part !== "").length;
+  // On Windows, `mkdirSync` returns a namespaced path.
+  return toNamespacedPath(path)
+    .split(sep)
+    .filter((part) => part !== "").length;
 }
 
 /** The default mode of a new directory. Almost all directories have it. */
@@ -110,9 +122,19 @@ async function writeContent(
 function inside(path: string): string {
   const normal = posix.normalize(path);
   const isOut = normal.startsWith("../") || normal === ".." || posix.isAbsolute(normal);
-  // Reject backslashes only on Windows. On other platforms, a backslash is an ordinary character.
-  if (isOut || (process.platform === "win32" && normal.includes("\\"))) {
+  if (isOut) {
     throw new Error(`The archive contains "${path}", which is outside the target directory.`);
   }
+  if (process.platform === "win32" && !isWindowsPath(normal))
+    throw new Error(
+      `The archive contains "${path}", which is not a valid file name on Windows. Rename the file.`,
+    );
   return normal;
+}
+
+function duplicateName(name: string, cause: Error): Error {
+  return new Error(
+    `The archive contains "${name}" twice, or another name that differs only in case. Rename one of the files.`,
+    { cause },
+  );
 }

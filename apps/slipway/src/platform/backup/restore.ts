@@ -6,7 +6,7 @@
  */
 
 import { chmodSync, existsSync, lstatSync, readdirSync, rmSync, statfsSync } from "node:fs";
-import { chmod, rename, writeFile } from "node:fs/promises";
+import { chmod, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 
 import { BackupVersionError, restoreBackup, StoreFormatError } from "@holdfast/server";
@@ -14,6 +14,7 @@ import { BackupVersionError, restoreBackup, StoreFormatError } from "@holdfast/s
 import { migrations } from "../../database/migrations.ts";
 import { FINDER_FILE } from "../../storage/finder-file.ts";
 import { syncDirectory } from "../../storage/folder-blobs.ts";
+import { renameWithRetry } from "../../storage/rename-with-retry.ts";
 import { PIECE_BYTES } from "../../storage/tar-writer.ts";
 import { CONFIG_FILE } from "../config-file.ts";
 import { lockData } from "../data-lock.ts";
@@ -79,7 +80,7 @@ export async function restoreInto(directory: string, input: BackupInput): Promis
         : error;
     }
     await syncDirectory(directory);
-    await rename(mark, join(directory, RESTORED));
+    await renameWithRetry(mark, join(directory, RESTORED));
     await syncDirectory(directory);
     return manifest;
   } finally {

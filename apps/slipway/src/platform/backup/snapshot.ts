@@ -106,7 +106,9 @@ export class Snapshot {
       for (const name of names.toSorted()) await this.add(`${from}/${name}`, `${path}/${name}`);
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
-      if (code === "EACCES") this.lacks.push(raw(from).toString());
+      // Windows reports missing permissions as EPERM, and a file that is open exclusively as EBUSY.
+      if (code === "EACCES" || (process.platform === "win32" && (code === "EPERM" || code === "EBUSY")))
+        this.lacks.push(raw(from).toString());
       else if (["ENOENT", "ENOTDIR", "EISDIR", "EINVAL"].includes(code ?? "")) this.hasMissed = true;
       else throw error;
     }

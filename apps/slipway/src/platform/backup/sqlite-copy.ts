@@ -6,6 +6,7 @@ import { backup, DatabaseSync } from "node:sqlite";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { properties } from "../../model/properties.ts";
+import { BackupError } from "./backup-error.ts";
 import { whilePaused } from "./paused.ts";
 
 /** The suffixes of a database's journal files. */
@@ -60,9 +61,16 @@ export async function copyDatabase(
   // SQLite cannot read the database, because its program holds the lock or has crashed. Copy the raw files, from which
   // SQLite recovers as after a crash.
   return whilePaused(pids(), async () => {
+    const before = stampOf(file);
     const endings = ["", ...JOURNALS.filter((ending) => existsSync(beside(file, ending)))];
     for (const ending of endings)
       await copyFile(beside(file, ending), copy + ending, constants.COPYFILE_FICLONE);
+    // Windows cannot pause the writers, so the copy is consistent only if they happened to write nothing.
+    if (process.platform === "win32" && stampOf(file) !== before)
+      throw new BackupError(
+        "backup_failed",
+        `The database ${file.toString()} changed while it was being copied.\nRetry, use WAL mode, or stop the application first.`,
+      );
     return endings;
   });
 }
@@ -96,6 +104,14 @@ export function beginReading(path: string): DatabaseSync {
     database.close();
     throw error;
   }
+}
+
+/** Returns a string that changes when the database or one of its journals does. */
+function stampOf(file: Buffer): string {
+  return ["", ...JOURNALS]
+    .map((ending) => statSync(beside(file, ending), { throwIfNoEntry: false }))
+    .map((stats) => `${stats?.size} ${stats?.mtimeMs}`)
+    .join();
 }
 
 function beside(file: Buffer, ending: string): Buffer {

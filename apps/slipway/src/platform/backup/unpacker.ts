@@ -1,6 +1,9 @@
 import { chmod, lutimes, mkdir, open, symlink, type FileHandle } from "node:fs/promises";
+import { sep } from "node:path";
 
 import { TarError } from "../../storage/tar-header.ts";
+import { isWindowsPath } from "../../storage/windows-files.ts";
+import { BackupError } from "./backup-error.ts";
 import type { Entry } from "./backup-file.ts";
 import { bytesOf, type Bytes } from "./snapshot.ts";
 
@@ -33,14 +36,27 @@ export class Unpacker implements AsyncDisposable {
     const isInside = steps.every((step) => !["", ".", ".."].includes(step));
     if (!isInside || (steps.length > 1 && !this.#folders.has(steps.slice(0, -1).join("/"))))
       throw new TarError("An entry is outside the archive's directories.");
+    if (process.platform === "win32" && !isWindowsPath(path))
+      throw new BackupError(
+        "restore_refused",
+        `The backup contains "${names.path.toString()}", which is not a valid file name on Windows.\nRestore it on Linux or macOS.`,
+      );
     const place = this.#place(path);
     if (type === "5") {
       if (!this.#folders.has(path)) await mkdir(place, PRIVATE_FOLDER);
       this.#folders.set(path, { mode, time });
     } else if (type === "2") {
       const target = names.target.toString("latin1");
-      const isOwn = target.startsWith(`${this.#earlier}/`);
-      await symlink(isOwn ? this.#place(target.slice(this.#earlier.length + 1)) : names.target, place);
+      const isOwn = target.startsWith(this.#earlier + sep);
+      await symlink(isOwn ? this.#place(target.slice(this.#earlier.length + 1)) : names.target, place).catch(
+        (error: NodeJS.ErrnoException) => {
+          if (process.platform !== "win32" || error.code !== "EPERM") throw error;
+          throw new BackupError(
+            "restore_refused",
+            `The backup contains the symbolic link "${names.path.toString()}".\nEnable Developer Mode in Windows, and restore it again.`,
+          );
+        },
+      );
       await lutimes(place, time, time);
     } else {
       const file = await open(place, "wx", PRIVATE_FILE);

@@ -1,10 +1,11 @@
 import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
-import { mkdir, rename, rm } from "node:fs/promises";
+import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import type { InstanceSpec, VersionSpec } from "../../model/interfaces/region.ts";
 import type { TreeStore } from "../../model/interfaces/tree-store.ts";
+import { renameWithRetry } from "../../storage/rename-with-retry.ts";
 import { entriesOf, findCreated, listContents, moveOver } from "./created-files.ts";
 import { createdBy, EnvironmentFiles } from "./environment-files.ts";
 import { filesWithin, hasFile } from "./files-within.ts";
@@ -305,7 +306,7 @@ export class AppFolders {
     }
     await mkdir(this.#trash, PRIVATE);
     const path = join(this.#trash, randomUUID());
-    await rename(version.path, path).catch(() => undefined); // The directory was never created.
+    await renameWithRetry(version.path, path).catch(() => undefined); // The directory was never created.
     rm(path, DELETE).catch(() => undefined); // Retried at the next start.
   }
 

@@ -10,10 +10,11 @@
  */
 
 import { closeSync, type Dirent, openSync, readSync, type Stats } from "node:fs";
-import { lstat, mkdir, readdir, rename, rm, rmdir } from "node:fs/promises";
+import { lstat, mkdir, readdir, rm, rmdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
 import { FINDER_FILE } from "../../storage/finder-file.ts";
+import { renameWithRetry } from "../../storage/rename-with-retry.ts";
 
 /**
  * Matches directories that a build tool owns and empties on each build. They never contain data, regardless of file names.
@@ -131,7 +132,7 @@ export async function moveOver(from: string, to: string): Promise<void> {
   if (target !== undefined && target.isDirectory() !== source.isDirectory())
     await rm(to, { recursive: true });
   await mkdir(dirname(to), { recursive: true });
-  await rename(from, to);
+  await renameWithRetry(from, to);
 }
 
 /** Returns a directory's entries without `FINDER_FILE`, or an empty list if it does not exist. */

@@ -13,9 +13,10 @@
  * have already moved and moves the rest. Files of the same owner are never treated as a conflict.
  */
 
-import { mkdir, rename } from "node:fs/promises";
+import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 
+import { renameWithRetry } from "../../storage/rename-with-retry.ts";
 import { entriesOf, findCreated, moveOver, withoutReplaced } from "./created-files.ts";
 import { filesWithin, hasFile } from "./files-within.ts";
 import { readIfThere, replaceFile, type VersionFolder } from "./version-folder.ts";
@@ -89,7 +90,7 @@ export class EnvironmentFiles {
         isSomethingLeft = true;
       }
     }
-    if (isSomethingLeft) await rename(version.app, await this.#aside(version.deployment));
+    if (isSomethingLeft) await renameWithRetry(version.app, await this.#aside(version.deployment));
   }
 
   async #placeFor(
@@ -104,7 +105,7 @@ export class EnvironmentFiles {
       // Two versions ran concurrently. Keep the files of the one that wrote last, because it served users last.
       const own = created.map((path) => join(version.app, path));
       if ((await lastChange([this.#app])) > (await lastChange(own))) return this.#aside(version.deployment);
-      await rename(this.#app, await this.#aside(owner ?? "unknown"));
+      await renameWithRetry(this.#app, await this.#aside(owner ?? "unknown"));
     }
     await this.#belongTo(version);
     return this.#app;

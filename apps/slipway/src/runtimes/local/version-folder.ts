@@ -1,7 +1,8 @@
 import { existsSync, readFileSync, rmSync } from "node:fs";
-import { open, rename, writeFile } from "node:fs/promises";
+import { open, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
+import { renameWithRetry } from "../../storage/rename-with-retry.ts";
 import { type Contents, entriesOf } from "./created-files.ts";
 
 const PRIVATE_MODE = 0o600;
@@ -91,5 +92,5 @@ export async function replaceFile(path: string, text: string): Promise<void> {
   } finally {
     await file.close();
   }
-  await rename(`${path}.new`, path);
+  await renameWithRetry(`${path}.new`, path);
 }
