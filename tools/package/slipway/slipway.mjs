@@ -65,5 +65,6 @@ function calledAs() {
   const isInProject = `${folder}${sep}`.startsWith(`${project}${sep}`);
   if (isInProject && existsSync(join(project, "node_modules", ".bin", "slipway"))) return "npx slipway";
   const path = process.argv[1];
+  if (process.platform === "win32") return `node "${path}"`;
   return /^[\w@%+=:,./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;
 }

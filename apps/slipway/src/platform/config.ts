@@ -313,6 +313,7 @@ export function userFolder(environment: Environment, cwd: string): string {
 /** Returns the flags that make another command use the same data directory. */
 export function commandFlags({ dataDirectory }: Pick<Config, "dataDirectory">): string {
   if (dataDirectory === DEFAULT_DATA) return "";
+  if (process.platform === "win32") return ` --data "${dataDirectory}"`;
   // Avoid double quotes if the path contains characters that a shell would still expand inside them.
   return ` --data ${/[$`!]/.test(dataDirectory) ? shellWord(dataDirectory) : JSON.stringify(dataDirectory)}`;
 }

@@ -8,6 +8,7 @@ import { PRODUCTION } from "../model/production.ts";
 import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
 import { canaryLines } from "./canary-report.ts";
 import { formatElapsed } from "./elapsed.ts";
+import { killCommand, stopHint } from "./shell-hints.ts";
 import type { Style } from "./style.ts";
 
 /** How to invoke the CLI, so that every printed command can be run as is. */
@@ -158,7 +159,7 @@ export function welcome(facts: WelcomeFacts, style: Style): string {
       commandText(words, `rollback ${project}`),
       "roll back to the previous version (after a second deployment)",
     ],
-    [`kill -9 ${pid}`, "simulate a crash: Slipway resumes its work when you restart it"],
+    [killCommand(pid), "simulate a crash: Slipway resumes its work when you restart it"],
   ] as const;
   const width = Math.max(...rows.map(([command]) => command.length));
   return [
@@ -169,7 +170,7 @@ export function welcome(facts: WelcomeFacts, style: Style): string {
     "",
     hasKeys
       ? `  Press ${bold("d")} to redeploy, ${bold("r")} to roll back, ${bold("q")} to quit`
-      : `  To quit: kill ${pid}`,
+      : `  To quit: ${stopHint(pid)}`,
     "",
   ].join("\n");
 }

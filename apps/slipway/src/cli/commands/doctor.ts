@@ -1,4 +1,4 @@
-import { execFile } from "node:child_process";
+import { exec } from "node:child_process";
 import { existsSync, statfsSync } from "node:fs";
 import { createServer } from "node:http";
 import { dirname } from "node:path";
@@ -39,6 +39,13 @@ const TOOLS = [
   { subject: "Go", command: ["go", "version"], without: "install Go to build Go applications" },
   { subject: "git push", command: ["git", "--version"], without: "install git to deploy with git push" },
 ] as const;
+
+const WINDOWS_LIMITS: Finding = {
+  subject: "Windows",
+  isFine: true,
+  isSkipped: true,
+  text: "unavailable: Python, containers, one-off commands, graceful shutdown of instances, the build memory limit. Use WSL for these.",
+};
 
 export function addDoctor(program: Command, run: Runner): void {
   program
@@ -181,16 +188,18 @@ async function findBackups(dataDirectory: string): Promise<readonly Finding[]> {
 async function findBuildTools({ applications, containers, kubernetes }: Config): Promise<readonly Finding[]> {
   if (applications === "images") return [];
   const buildsImages = containers !== undefined || kubernetes.length > 0;
+  if (process.platform === "win32") {
+    const tools = TOOLS.filter(({ subject }) => subject !== "Python");
+    return [...(await Promise.all(tools.map(findTool))), WINDOWS_LIMITS];
+  }
   return Promise.all([...TOOLS.map(findTool), ...(buildsImages ? [findBuildah()] : [])]);
 }
 
 async function findTool({ subject, command, without }: (typeof TOOLS)[number]): Promise<Finding> {
   const [program, argument] = command;
   try {
-    const { stdout } = await promisify(execFile)(program, [argument], {
-      timeout: TOOL_TIMEOUT_MS,
-      shell: process.platform === "win32",
-    });
+    // Use a shell, because npm is a batch file on Windows.
+    const { stdout } = await promisify(exec)(`${program} ${argument}`, { timeout: TOOL_TIMEOUT_MS });
     return { subject, isFine: true, text: `${program}: ${stdout.trim()}` };
   } catch {
     return { subject, isFine: false, text: `${program} was not found: ${without}` };

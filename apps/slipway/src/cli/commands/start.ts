@@ -1,7 +1,6 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 
-import { shellWord } from "@holdfast/ui/text";
 import type { Command } from "commander";
 
 import { closestName } from "../../model/closest-name.ts";
@@ -15,6 +14,7 @@ import {
   type GivenSettings,
 } from "../../platform/config.ts";
 import { DataLockedError, lockData, readRunFacts } from "../../platform/data-lock.ts";
+import { pathArgument, stopHint } from "../../text/shell-hints.ts";
 import type { CommandContext } from "../command-context.ts";
 import { namedAddress } from "../connection.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -101,6 +101,8 @@ async function start(
     throw new UsageError(
       `--applications images does not allow deploying a directory. Run: ${caller.program} serve`,
     );
+  if (config.containers !== undefined && process.platform === "win32")
+    throw new UsageError("--containers is not available on Windows. Run Slipway in WSL instead.");
   refuseHalfRestored(config.dataDirectory);
   const { once = false, keepApps = false } = options;
   const command = { deploy, once, keepApps, program: caller.program };
@@ -123,9 +125,9 @@ function lockedText(error: DataLockedError, config: Config, { deploy, program }:
   const flags = commandFlags(config);
   const directory = typeof deploy === "object" ? deploy.directory : "path/to/app";
   const rows = [
-    ["deploy to it", `${program} deploy ${shellWord(directory)}${flags}`],
+    ["deploy to it", `${program} deploy ${pathArgument(directory)}${flags}`],
     ["show its status", `${program} status${flags}`],
-    ...(pid === undefined ? [] : [["stop it", `kill ${pid}`]]),
+    ...(pid === undefined ? [] : [["stop it", stopHint(pid)]]),
     ["start another one", `${program} --data another/directory`],
   ];
   return [error.message, ...rows.map(([what = "", line]) => `  ${what.padEnd(18)}  ${line}`)].join("\n");
