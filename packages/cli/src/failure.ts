@@ -129,6 +129,9 @@ function tokenHint(source: string, { variables, hasAdminUrl }: TokenSources): st
 
 function ofServer(error: HoldfastClientError, tokens: TokenSources): Failure {
   const { code, message, details, invocationId } = error;
+  // A number that the recipient cannot read is a usage error, whether the CLI or the server detects it.
+  if (code === "request-invalid" && "oversizedNumber" in details)
+    return { error: "usage", message, exitCode: ExitCode.usage };
   const hint = (code === "unauthorized" ? tokenHint(error.source, tokens) : undefined) ?? error.hint;
   return {
     error: code,

@@ -36,7 +36,8 @@ import {
 } from "./promise-handle.ts";
 import { Servers } from "./servers.ts";
 import { cancelStream, createStreamToken, readStream } from "./streams.ts";
-import { bodyOf, inputBody, Transport, utf8Header, type RequestOptions } from "./transport.ts";
+import { inputBody, Transport, utf8Header, type RequestOptions } from "./transport.ts";
+import { DECODED_VALUES, EXACT_VALUES } from "./value-format.ts";
 
 /** Options for `connect`. */
 export interface ConnectOptions {
@@ -72,6 +73,11 @@ export interface ConnectOptions {
    * `Retry-After`. Default: 2.
    */
   readonly overloadRetries?: number;
+  /**
+   * Takes and returns values as the JSON that is stored, for tools that display or edit them. Tags such as `$date` are not
+   * decoded, and a number that JavaScript would change is a `JSON.rawJSON` object. Default: false.
+   */
+  readonly exactValues?: boolean;
 }
 
 /** Options for `call`. */
@@ -135,7 +141,7 @@ export class Client {
     const { segments, input, options } = addressOf<CallOptions>(handler, args);
     const value = await this.#transport.value(
       callPath("call", segments, options),
-      requestOf(handler, input, options),
+      requestOf(this.#transport, handler, input, options),
     );
     return value as OutputOfRef<Ref>;
   }
@@ -152,7 +158,7 @@ export class Client {
   ): Promise<InvocationHandle<OutputOfRef<Ref>>> {
     const { segments, input, options } = addressOf<SendOptions>(handler, args);
     const response = await this.#transport.json<SendResponse>(callPath("send", segments, options), {
-      ...requestOf(handler, input, options),
+      ...requestOf(this.#transport, handler, input, options),
       query: { delay: delayOf(options) },
     });
     return new InvocationHandle(this.#transport, this.admin, response);
@@ -195,13 +201,16 @@ export class Client {
    * settled, or if its invocation has completed or does not exist.
    */
   async resolveAwakeable(id: string, value?: unknown): Promise<boolean> {
-    const request = { method: "POST", body: bodyOf(value, "value of the awakeable") };
+    const request = { method: "POST", body: this.#transport.values.encode(value, "value of the awakeable") };
     return accepted(await this.#transport.send(["restate", "awakeables", id, "resolve"], request));
   }
 
   /** Rejects an awakeable with a failure. Returns false if this had no effect. */
   async rejectAwakeable(id: string, reason: string): Promise<boolean> {
-    const request = { method: "POST", body: bodyOf({ message: reasonText(reason) }, "reason") };
+    const request = {
+      method: "POST",
+      body: this.#transport.values.encode({ message: reasonText(reason) }, "reason"),
+    };
     return accepted(await this.#transport.send(["restate", "awakeables", id, "reject"], request));
   }
 
@@ -267,13 +276,18 @@ function delayOf(options: SendOptions | undefined): string | undefined {
 }
 
 /** Builds the request options that calls and sends share. */
-function requestOf(handler: AnyHandlerRef, input: unknown, options: CallOptions = {}): RequestOptions {
+function requestOf(
+  transport: Transport,
+  handler: AnyHandlerRef,
+  input: unknown,
+  options: CallOptions = {},
+): RequestOptions {
   const { headers, signal } = options;
   const idempotencyKey = options.idempotencyKey ?? undefined;
   const isRepeatable = idempotencyKey !== undefined;
   return {
     method: "POST",
-    ...inputBody(handler, input),
+    ...inputBody(transport, handler, input),
     headers: {
       ...headers,
       ...(isRepeatable ? { [IngressHeader.idempotencyKey]: utf8Header(idempotencyKey) } : {}),
@@ -311,5 +325,6 @@ function transportTo(
     servers: new Servers(urls, send),
     headers: { ...options.headers, ...authorization },
     overloadRetries: options.overloadRetries,
+    values: options.exactValues === true ? EXACT_VALUES : DECODED_VALUES,
   });
 }

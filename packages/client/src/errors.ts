@@ -1,12 +1,13 @@
 /** The errors that the client throws. */
 import {
-  decodeValue,
   IngressHeader,
   MarkedError,
   markErrorClasses,
   type ErrorSource,
   type ProblemJson,
 } from "@holdfast/protocol";
+
+import { DECODED_VALUES, type ValueFormat } from "./value-format.ts";
 
 /** The fields of a HoldfastClientError. */
 export interface ClientErrorDetails {
@@ -78,9 +79,12 @@ export class InvocationFailedError extends HoldfastClientError {
 markErrorClasses({ HoldfastClientError, InvocationFailedError });
 
 /** Converts an unsuccessful response to an error. */
-export async function errorFromResponse(response: Response): Promise<HoldfastClientError> {
+export async function errorFromResponse(
+  response: Response,
+  parse?: ValueFormat["parse"],
+): Promise<HoldfastClientError> {
   const text = await response.text();
-  const problem = problemIn(text);
+  const problem = problemIn(text, parse);
   const invocationId = response.headers.get(IngressHeader.invocationId) ?? undefined;
   if (problem === undefined) {
     return new HoldfastClientError(
@@ -118,10 +122,13 @@ export function retryAfterMs({ headers }: Response): number | undefined {
 const BODY_SHOWN_MAX = 200;
 
 /** Parses the error in a response body. Returns undefined if the response did not come from Holdfast. */
-export function problemIn(text: string): ProblemJson | undefined {
+export function problemIn(
+  text: string,
+  parse: ValueFormat["parse"] = DECODED_VALUES.parse,
+): ProblemJson | undefined {
   let body: unknown;
   try {
-    body = JSON.parse(text);
+    body = parse(text);
   } catch {
     return undefined;
   }
@@ -131,6 +138,6 @@ export function problemIn(text: string): ProblemJson | undefined {
 }
 
 /** Decodes a value whose stored form is embedded in other JSON. */
-export function revive(stored: unknown): unknown {
-  return decodeValue(new TextEncoder().encode(JSON.stringify(stored)));
+export function revive(stored: unknown, { decode }: ValueFormat = DECODED_VALUES): unknown {
+  return decode(new TextEncoder().encode(JSON.stringify(stored)));
 }

@@ -19,7 +19,7 @@ import type { Transport } from "./transport.ts";
 const CHUNK_BYTES = 8_192;
 
 export async function emitEvent(transport: Transport, event: EventToSend): Promise<EmitResponse> {
-  const { name, key, id, scope, value } = await encode(event).catch(asClientError);
+  const { name, key, id, scope, value } = await encode(transport, event).catch(asClientError);
   return transport.json([...pathWithin(scope === undefined ? {} : { scope }), "events", name], {
     method: "POST",
     query: { key: key || undefined, id },
@@ -30,7 +30,7 @@ export async function emitEvent(transport: Transport, event: EventToSend): Promi
 }
 
 export async function emitEvents(transport: Transport, list: readonly EventToSend[]): Promise<EmitResult[]> {
-  const encoded = await encodeAll(list).catch(asClientError);
+  const encoded = await encodeAll(transport, list).catch(asClientError);
   // Base64 preserves the exact bytes, which the server would otherwise parse and serialize again.
   const events = encoded.map(({ value, ...address }) => ({ ...address, base64: toBase64(value) }));
   const { results } = await transport.json<{ results: EmitResult[] }>(["restate", "events"], {
@@ -41,15 +41,20 @@ export async function emitEvents(transport: Transport, list: readonly EventToSen
   return results;
 }
 
-async function encode(event: EventToSend): Promise<EncodedEvent> {
+async function encode({ values }: Transport, event: EventToSend): Promise<EncodedEvent> {
   const validated = validatePayload(event);
-  return encodeEvent(event, "then" in validated ? await validated : validated);
+  return encodeEvent(
+    { ...event, codec: event.codec ?? values },
+    "then" in validated ? await validated : validated,
+  );
 }
 
-async function encodeAll(list: readonly EventToSend[]): Promise<EncodedEvent[]> {
+async function encodeAll(transport: Transport, list: readonly EventToSend[]): Promise<EncodedEvent[]> {
   requireListLength(list.length);
   return await Promise.all(
-    list.map((event, index) => encode(event).catch((error: unknown) => throwForEntry(error, index))),
+    list.map((event, index) =>
+      encode(transport, event).catch((error: unknown) => throwForEntry(error, index)),
+    ),
   );
 }
 

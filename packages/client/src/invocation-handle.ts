@@ -85,7 +85,7 @@ export class WorkflowHandle<Ref extends AnyWorkflowRef> {
     return this.#transport.json(callPath("send", [service, this.key, handler], this.#flow), {
       method: "POST",
       headers: limitHeader(this.#flow),
-      ...inputBody(this.#workflow, args[0]),
+      ...inputBody(this.#transport, this.#workflow, args[0]),
       isRepeatable: true,
     });
   }

@@ -8,7 +8,7 @@ import {
 
 import { pathWithin } from "./address.ts";
 import { HoldfastClientError, revive } from "./errors.ts";
-import { bodyOf, type RequestOptions, type Transport } from "./transport.ts";
+import type { RequestOptions, Transport } from "./transport.ts";
 
 export type { AnyWorkflowRef, PayloadOf, PromiseNames } from "@holdfast/protocol";
 
@@ -53,18 +53,21 @@ export class PromiseHandle<Input, Value> {
 
   /** Resolves the promise with a value, unless it is already settled. */
   resolve(value: Input): Promise<PromiseSettled<Value>> {
-    return this.#settle("resolve", bodyOf(value, "payload of the promise"));
+    return this.#settle("resolve", this.#transport.values.encode(value, "payload of the promise"));
   }
 
   /** Rejects the promise with a failure, unless it is already settled. */
   reject(reason: string): Promise<PromiseSettled<Value>> {
-    return this.#settle("reject", bodyOf({ message: reasonText(reason) }, "reason"));
+    return this.#settle("reject", this.#transport.values.encode({ message: reasonText(reason) }, "reason"));
   }
 
   /** Returns the current state of the promise without waiting. */
   async peek(): Promise<PromisePeek<Value>> {
     try {
-      return peekOf(await this.#transport.json<PromiseState>(this.#segments, { query: this.#query }));
+      return peekOf(
+        this.#transport,
+        await this.#transport.json<PromiseState>(this.#segments, { query: this.#query }),
+      );
     } catch (error) {
       if (error instanceof HoldfastClientError && error.status === NOT_READY)
         return { ok: false, reason: "pending" };
@@ -82,11 +85,11 @@ export class PromiseHandle<Input, Value> {
         headers: { "content-type": "application/json" },
         body,
       });
-      return { first: state.settled === "now", outcome: peekOf(state) };
+      return { first: state.settled === "now", outcome: peekOf(this.#transport, state) };
     } catch (error) {
       const existing = existingIn(error);
       if (existing === undefined) throw error;
-      return { first: false, outcome: peekOf(existing) };
+      return { first: false, outcome: peekOf(this.#transport, existing) };
     }
   }
 }
@@ -100,12 +103,15 @@ function existingIn(error: unknown): PromiseState | undefined {
   return error.details["existing"] as PromiseState | undefined;
 }
 
-function peekOf<Value>(state: PromiseState): PromisePeek<Value> {
+function peekOf<Value>({ values }: Transport, state: PromiseState): PromisePeek<Value> {
   switch (state.status) {
     case "pending":
       return { ok: false, reason: "pending" };
     case "resolved":
-      return { ok: true, value: (state.value === undefined ? undefined : revive(state.value)) as Value };
+      return {
+        ok: true,
+        value: (state.value === undefined ? undefined : revive(state.value, values)) as Value,
+      };
     case "rejected":
       return { ok: false, reason: "rejected", ...state.failure };
   }

@@ -35,7 +35,7 @@ export async function* readStream<Item>(
   name: string,
   options: ReadStreamOptions,
 ): AsyncGenerator<StreamEvent<Item>, void, undefined> {
-  const { scope, from, invocationId: invocation, signal, codec, token: source } = options;
+  const { scope, from, invocationId: invocation, signal, codec = transport.values, token: source } = options;
   const path = streamPath(name, scope);
   let { after } = options;
   let token: string | undefined;

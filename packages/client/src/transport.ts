@@ -1,14 +1,17 @@
 /** Sends requests. Builds URLs and headers, and converts unsuccessful responses to errors. */
-import { decodeValue, encodeValue, requireRawBytes, type AnyHandlerRef } from "@holdfast/protocol";
+import { requireRawBytes, stringifyExactJson, type AnyHandlerRef } from "@holdfast/protocol";
 
 import { errorFromResponse } from "./errors.ts";
 import { retryOverloaded } from "./overload.ts";
 import type { Servers } from "./servers.ts";
+import { DECODED_VALUES, type ValueFormat } from "./value-format.ts";
 
 export interface TransportOptions {
   readonly servers: Servers;
   /** See the option of `connect`. */
   readonly overloadRetries?: number | undefined;
+  /** Default: `DECODED_VALUES`. */
+  readonly values?: ValueFormat;
   /** Headers to send with every request. */
   readonly headers: Readonly<Record<string, string>>;
 }
@@ -29,10 +32,12 @@ export interface RequestOptions {
 }
 
 export class Transport {
+  readonly values: ValueFormat;
   readonly #options: TransportOptions;
 
   constructor(options: TransportOptions) {
     this.#options = options;
+    this.values = options.values ?? DECODED_VALUES;
   }
 
   /** Returns a copy that adds these headers to every request. */
@@ -44,7 +49,7 @@ export class Transport {
   async send(segments: readonly string[], request: RequestOptions = {}): Promise<Response> {
     const response = await this.receive(segments, request);
     if (response.ok) return response;
-    throw await errorFromResponse(response);
+    throw await errorFromResponse(response, this.values.parse);
   }
 
   /** Sends a request and returns the response, regardless of its status. Throws HoldfastClientError if there is no response. */
@@ -73,13 +78,13 @@ export class Transport {
   /** Sends a request and decodes the value in the response. */
   async value(segments: readonly string[], request?: RequestOptions): Promise<unknown> {
     const response = await this.send(segments, request);
-    return decodeValue(new Uint8Array(await response.arrayBuffer()));
+    return this.values.decode(new Uint8Array(await response.arrayBuffer()));
   }
 
   /** Sends a request and parses the JSON response. */
   async json<Body>(segments: readonly string[], request?: RequestOptions): Promise<Body> {
     const response = await this.send(segments, request);
-    return (await response.json()) as Body;
+    return this.values.parse(await response.text()) as Body;
   }
 
   /** Sends a JSON body and parses the JSON response. */
@@ -89,7 +94,7 @@ export class Transport {
     body: object,
     query?: RequestOptions["query"],
   ): Promise<Body> {
-    const bytes = new TextEncoder().encode(JSON.stringify(body));
+    const bytes = new TextEncoder().encode(stringifyExactJson(body));
     return this.json(segments, { method, body: bytes, ...(query === undefined ? {} : { query }) });
   }
 }
@@ -111,17 +116,13 @@ function sendable(headers: Readonly<Record<string, string>>): Record<string, str
   return Object.fromEntries(new Map(given.map((header) => [header[0].toLowerCase(), header])).values());
 }
 
-/** Encodes an input or payload. Throws UnstorableValueError. */
-export function bodyOf(value: unknown, what: string): Uint8Array {
-  return encodeValue(value, what);
-}
-
 /** Returns the body of a call to the handler. A raw handler receives the input's bytes without encoding. */
 export function inputBody(
+  { values }: Transport,
   { isRaw }: AnyHandlerRef,
   input: unknown,
 ): Pick<RequestOptions, "body" | "contentType"> {
-  if (isRaw !== true) return { body: bodyOf(input, "input") };
+  if (isRaw !== true) return { body: values.encode(input, "input") };
   const contentType = typeof input === "string" ? "text/plain; charset=utf-8" : "application/octet-stream";
   return { body: requireRawBytes(input), contentType };
 }

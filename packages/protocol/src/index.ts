@@ -329,6 +329,16 @@ export {
 export { REASON_HEADER, REASON_LENGTH_MAX, type AuditEntry, type AuditFilter } from "./audit.ts";
 export { auditActionText } from "./audit-text.ts";
 export { isRole, roleCovers, ROLES, type Identity, type Role } from "./roles.ts";
+export {
+  isExactNumber,
+  isJsonObject,
+  isSameJson,
+  needsExactParsing,
+  oversizedNumbers,
+  parseExactJson,
+  stringifyExactJson,
+  type ExactNumber,
+} from "./exact-json.ts";
 export { roundedInteger, roundedIntegerMessage } from "./rounded-integer.ts";
 export { invocationNote } from "./invocation-note.ts";
 export {

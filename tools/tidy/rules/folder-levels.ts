@@ -112,6 +112,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["servers.ts", "Sends a request to an available server among the configured addresses"],
     ["address.ts", "The paths and headers of calls"],
     ["errors.ts", "Client errors"],
+    ["value-format.ts", "The decoded and exact forms of values"],
     ["default-fetch.ts", "The default `fetch` outside Node"],
     ["node", "The default `fetch` on Node, which has no response timeout"],
   ],

@@ -1,9 +1,11 @@
 /** The arguments and options that `call` and `send` share. */
+import type { Client } from "@holdfast/client";
 import { flowOf, flowProblem, type FlowControl } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
 import type { ArgumentSpec, Context, OptionSpecs } from "../command.ts";
-import { JSON_HELP, readBytes, readValue } from "../shared/json-input.ts";
+import { JSON_HELP, readBytes, readJson } from "../shared/json-input.ts";
+import { checkLargeIntegers } from "../shared/large-numbers.ts";
 import { queueOptions, readQueue } from "../shared/queue-options.ts";
 import { readHeaders } from "../shared/read-option.ts";
 import { callTarget, TARGET_HELP } from "./call-target.ts";
@@ -36,11 +38,14 @@ export function callOptions(verb: "call" | "send") {
 }
 
 /** Parses the target, input and options of a call. `given` holds the options for the client's `call` or `send`. */
-export async function readCall({ args, options, environment }: Context<ReturnType<typeof callOptions>>) {
+export async function readCall(
+  { args, options, environment }: Context<ReturnType<typeof callOptions>>,
+  { admin }: Client,
+) {
   const isRaw = options.raw === true;
   const named = callTarget(args[0] ?? "", options.key);
   const target = { ...named, ref: { ...named.ref, isRaw } };
-  const input = await (isRaw ? readBytes : readValue)(args[1], "input", environment);
+  const input = await (isRaw ? readBytes : readJson)(args[1], "input", environment);
   const idempotencyKey = options["idempotency-key"];
   const given = {
     headers: readHeaders(options.header),
@@ -48,6 +53,9 @@ export async function readCall({ args, options, environment }: Context<ReturnTyp
     ...readQueue(options),
     ...(idempotencyKey === undefined ? {} : { idempotencyKey }),
   };
+  const hint =
+    "If the handler is not written in JavaScript, add --raw --header content-type:application/json.";
+  if (!isRaw) await checkLargeIntegers(input, "input", { admin, service: target.ref.service, hint });
   return { target, input, given };
 }
 

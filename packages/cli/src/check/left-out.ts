@@ -10,6 +10,7 @@ import {
   EVENTS_HEADER,
   joinBatch,
   MessageType,
+  parseExactJson,
   splitBatch,
   type EventHeader,
   type InputCommand,
@@ -111,13 +112,17 @@ export class Omission {
   #fromJson(text: string): string {
     const before = this.#count;
     try {
-      const value: unknown = JSON.parse(text, (name, inner: unknown) => {
-        if (this.has(name)) return MARK;
-        if (name !== "$map" || !Array.isArray(inner)) return inner;
-        return inner.map((entry: unknown) =>
-          Array.isArray(entry) && this.has(String(entry[0])) ? [entry[0], MARK] : entry,
-        );
-      });
+      const value: unknown = JSON.parse(
+        text,
+        (name, inner: unknown, { source = "" }: { source?: string } = {}) => {
+          if (this.has(name)) return MARK;
+          if (typeof inner === "number") return parseExactJson(source);
+          if (name !== "$map" || !Array.isArray(inner)) return inner;
+          return inner.map((entry: unknown) =>
+            Array.isArray(entry) && this.has(String(entry[0])) ? [entry[0], MARK] : entry,
+          );
+        },
+      );
       return this.#count === before ? text : JSON.stringify(value);
     } catch {
       return text;

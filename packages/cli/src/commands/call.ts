@@ -28,11 +28,11 @@ export const call: Command = defineCommand({
   ],
   async run(context) {
     const { options, out, environment } = context;
-    const { target, input, given } = await readCall(context);
+    const client = connectTo(options, environment);
+    const { target, input, given } = await readCall(context, client);
     const timeout = readDuration(options.timeout, "--timeout");
     const signal = timeout === undefined ? undefined : AbortSignal.timeout(parseDuration(timeout) ?? 0);
     const waiting = signal === undefined ? given : { ...given, signal };
-    const client = connectTo(options, environment);
     try {
       printValue(out, await client.call(target.ref, ...target.keyArgs, input, waiting));
     } catch (error) {

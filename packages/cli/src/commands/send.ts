@@ -25,10 +25,10 @@ export const send: Command = defineCommand({
   ],
   async run(context) {
     const { options, out, environment } = context;
-    const { target, input, given } = await readCall(context);
+    const client = connectTo(options, environment);
+    const { target, input, given } = await readCall(context, client);
     const delay = readDuration(options.delay, "--delay");
     const later = delay === undefined ? given : { ...given, delay };
-    const client = connectTo(options, environment);
     const { invocationId, status, executionTime } = await client.send(
       target.ref,
       ...target.keyArgs,

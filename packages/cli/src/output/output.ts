@@ -8,7 +8,7 @@
 import { randomUUID } from "node:crypto";
 import { createInterface } from "node:readline";
 
-import { csvOf, shownLine, shownLines, type QueryResponse } from "@holdfast/protocol";
+import { csvOf, shownLine, shownLines, stringifyExactJson, type QueryResponse } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
 import type { Environment } from "../environment.ts";
@@ -132,8 +132,10 @@ export class Output {
 
   /** Prints a command's single JSON document: indented on a terminal, otherwise on one line. */
   document(value: unknown): void {
-    const indent = this.#environment.stdout.isTTY === true ? 2 : undefined;
-    this.printText(JSON.stringify(value ?? null, undefined, indent));
+    const isIndented = this.#environment.stdout.isTTY === true;
+    this.printText(
+      isIndented ? JSON.stringify(value ?? null, undefined, 2) : stringifyExactJson(value ?? null),
+    );
   }
 
   /** Prints one of several JSON values on its own line. */

@@ -1,17 +1,12 @@
 /** Prints handler results in their stored form, which is JSON. */
-import { encodeValue, shownLine, type ValuePreview } from "@holdfast/protocol";
+import { shownLine, stringifyExactJson, type ValuePreview } from "@holdfast/protocol";
 
 import type { Output } from "./output.ts";
 
 /** Prints a value as JSON. An absent value prints nothing, or `null` with --json. */
 export function printValue(out: Output, value: unknown): void {
-  const text = new TextDecoder().decode(encodeValue(value));
-  if (text === "") {
-    if (out.isJson) out.document(null);
-    return;
-  }
-  if (out.isJson) out.print(text);
-  else out.printText(JSON.stringify(JSON.parse(text), undefined, 2));
+  if (out.isJson) out.print(stringifyExactJson(value ?? null));
+  else if (value !== undefined) out.printText(JSON.stringify(value, undefined, 2));
 }
 
 /** Formats a value preview on one line. */

@@ -15,6 +15,7 @@ export function connectTo(
   const adminToken = adminTokenFor(adminUrl, environment.variables);
   const token = HOLDFAST_CALLER_TOKEN?.trim() ?? "";
   return connect({
+    exactValues: true,
     ...(url === undefined ? {} : { url }),
     ...(adminUrl === undefined ? {} : { adminUrl }),
     ...(token === "" ? {} : { token }),

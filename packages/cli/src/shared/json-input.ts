@@ -2,32 +2,14 @@
 import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
 
-import { decodeText, decodeValue, roundedInteger, roundedIntegerMessage } from "@holdfast/protocol";
+import { decodeText, parseExactJson } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
 import type { Environment } from "../environment.ts";
 
 export const JSON_HELP = "JSON, @FILE to read it from a file, or - for stdin";
 
-/** Reads and decodes a value. Returns undefined if the input is missing or blank. */
-export async function readValue(
-  given: string | undefined,
-  what: string,
-  environment: Environment,
-): Promise<unknown> {
-  const text = await readText(given, what, environment);
-  if (text === undefined) return undefined;
-  parse(text, what);
-  try {
-    return decodeValue(new TextEncoder().encode(text));
-  } catch (error) {
-    throw usageError(`The ${what} cannot be read: ${messageOf(error)}`, {
-      hint: "An object whose only key starts with $ encodes a special value, such as a date. See docs/internals/decisions/protocol-values.md.",
-    });
-  }
-}
-
-/** Reads JSON without decoding it, for commands that take values in their stored form. */
+/** Reads a value in its stored form. Returns undefined if the input is missing or blank. */
 export async function readJson(
   given: string | undefined,
   what: string,
@@ -39,27 +21,8 @@ export async function readJson(
 
 /** Parses JSON that will be sent to the server as JSON. If it is invalid, throws a usage error that shows how to write it. */
 export function parseJson(text: string, what: string): unknown {
-  const value = parse(text, what);
-  // JSON.parse turns 1e999 into Infinity, which JSON.stringify would then write as null.
-  JSON.stringify(value, (_, part: unknown) => {
-    if (part === Infinity || part === -Infinity)
-      throw usageError(`The ${what} contains a number that is too large`);
-    return part;
-  });
-  return value;
-}
-
-function parse(text: string, what: string): unknown {
-  const value = parseSyntax(text, what);
-  // Reject an integer that would be rounded, because the command would send a different number than the user typed.
-  const rounded = roundedInteger(Buffer.from(text));
-  if (rounded !== undefined) throw usageError(roundedIntegerMessage(`The ${what}`, rounded));
-  return value;
-}
-
-function parseSyntax(text: string, what: string): unknown {
   try {
-    return JSON.parse(text) as unknown;
+    return parseExactJson(text);
   } catch (error) {
     // Suggested commands use VALUE as a placeholder. Skip the usual hint to quote it, which would lead the user to submit
     // the literal string "VALUE".

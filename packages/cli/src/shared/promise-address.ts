@@ -1,10 +1,9 @@
 /** Helpers shared by the commands for durable promises. */
-import { isDeepStrictEqual } from "node:util";
 
 import type { AdminClient, PromisePeek, PromiseSettled } from "@holdfast/client";
 import {
-  encodeValue,
   errorCatalogue,
+  isSameJson,
   parseAwakeableId,
   shownLine,
   type FlowControl,
@@ -92,7 +91,7 @@ export function reportSettled(
 ): ExitCode {
   const { first, outcome } = settled;
   const present = documentOf(outcome);
-  if (!first && !isDeepStrictEqual(present, documentOf(wanted))) {
+  if (!first && !isSameJson(present, documentOf(wanted))) {
     const message = `Promise "${name}" of "${service}/${key}" is already ${textOf(outcome)}`;
     throw new CliError("promise-already-completed", message, {
       exitCode: ExitCode.conflict,
@@ -125,17 +124,12 @@ export async function warnIfNotStarted(
 
 /** Returns the state of a promise as JSON, with values in their stored form. */
 function documentOf(outcome: Peek): object {
-  if (outcome.ok) return { status: "resolved", value: storedForm(outcome.value) };
+  if (outcome.ok) return { status: "resolved", value: outcome.value ?? null };
   if (outcome.reason === "pending") return { status: "pending" };
   return { status: "rejected", failure: { code: outcome.code, message: outcome.message } };
 }
 
 function textOf(outcome: Peek): string {
-  if (outcome.ok) return `resolved with ${JSON.stringify(storedForm(outcome.value))}`;
+  if (outcome.ok) return `resolved with ${JSON.stringify(outcome.value ?? null)}`;
   return outcome.reason === "pending" ? "pending" : `rejected with ${outcome.code}: ${outcome.message}`;
-}
-
-function storedForm(value: unknown): unknown {
-  const text = new TextDecoder().decode(encodeValue(value));
-  return text === "" ? null : (JSON.parse(text) as unknown);
 }

@@ -47,7 +47,7 @@ import {
 import { queueTextOf } from "../address.ts";
 import { errorFromResponse, HoldfastClientError } from "../errors.ts";
 import { PromiseHandle } from "../promise-handle.ts";
-import { bodyOf, utf8Header, type Transport } from "../transport.ts";
+import { utf8Header, type Transport } from "../transport.ts";
 import { followChanges, type Change, type ChangeOptions } from "./changes.ts";
 import { handOver } from "./hand-over.ts";
 import { InvocationAdmin } from "./invocation-admin.ts";
@@ -326,7 +326,7 @@ export class AdminClient {
       const { status } = await this.#transport.json<CompletionResponse>(["awakeables", id, verb], {
         method: "POST",
         headers: { "content-type": "application/json" },
-        body: bodyOf(value, what),
+        body: this.#transport.values.encode(value, what),
       });
       return status === "accepted";
     };
@@ -491,7 +491,7 @@ class ServiceAdmin {
       method: "POST",
       query,
       headers: { "content-type": "application/json" },
-      body: bodyOf(input, "input"),
+      body: this.#transport.values.encode(input, "input"),
     });
   }
 }

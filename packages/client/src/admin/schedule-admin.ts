@@ -1,14 +1,17 @@
 import { scheduleJson, type Schedules } from "@holdfast/protocol";
 
 import type { Transport } from "../transport.ts";
+import { EXACT_VALUES } from "../value-format.ts";
 
 export function scheduleAdmin(transport: Transport): Schedules {
+  const toJson = (options: { readonly input?: unknown }): object =>
+    transport.values === EXACT_VALUES ? options : scheduleJson(options);
   return {
     create: async (name, { service, handler }, options) =>
-      transport.exchange("POST", ["schedules"], { ...scheduleJson(options), name, service, handler }),
+      transport.exchange("POST", ["schedules"], { ...toJson(options), name, service, handler }),
     get: (name) => transport.json(["schedules", name]),
     list: (filter = {}) => transport.json(["schedules"], { query: { ...filter } }),
-    update: async (name, changes) => transport.exchange("PATCH", ["schedules", name], scheduleJson(changes)),
+    update: async (name, changes) => transport.exchange("PATCH", ["schedules", name], toJson(changes)),
     pause: (name, reason) => transport.exchange("POST", ["schedules", name, "pause"], { reason }),
     resume: (name) => transport.exchange("POST", ["schedules", name, "resume"], {}),
     run: (name, options = {}) => transport.exchange("POST", ["schedules", name, "run"], options),

@@ -42,7 +42,8 @@ export class StateAdmin {
     { scope, exactIntegers = false }: InScope & { readonly exactIntegers?: boolean } = {},
   ): Promise<StateInfo> {
     const response = await this.#transport.send(["services", service, "state", key], { query: { scope } });
-    return JSON.parse(await response.text(), exactIntegers ? rawIfUnsafe : undefined) as StateInfo;
+    const text = await response.text();
+    return (exactIntegers ? JSON.parse(text, rawIfUnsafe) : this.#transport.values.parse(text)) as StateInfo;
   }
 
   /**

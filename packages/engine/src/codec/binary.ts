@@ -382,10 +382,10 @@ export class BinaryReader {
   }
 
   /** Reads a JSON string and parses it. The structure is not validated, because the writer serialized a typed value. */
-  json(): unknown {
+  json(parse: (text: string) => unknown = JSON.parse): unknown {
     const text = this.string();
     try {
-      return JSON.parse(text);
+      return parse(text);
     } catch {
       throw new DecodeError(`Invalid JSON before offset ${this.#at}`);
     }

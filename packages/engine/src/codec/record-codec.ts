@@ -12,7 +12,7 @@
  *
  * An unknown format or kind stops recovery. A newer program wrote that record, and skipping it would change the history.
  */
-import type { EndpointManifest, FlowControl } from "@holdfast/protocol";
+import { parseExactJson, type EndpointManifest, type FlowControl } from "@holdfast/protocol";
 
 import { defaultFoldSettings, type FoldSettings } from "../limits.ts";
 import type { Placement } from "../placement.ts";
@@ -560,7 +560,7 @@ function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): R
     case "move":
       return readMove(reader);
     case "change-schedule":
-      return { kind, name: reader.string(), change: reader.json() as ScheduleChange };
+      return { kind, name: reader.string(), change: reader.json(parseExactJson) as ScheduleChange };
     case "schedules-due":
       return { kind, ticks: reader.json() as ScheduleTick[] };
     case "emit-event":

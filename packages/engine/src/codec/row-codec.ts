@@ -2,7 +2,7 @@
  * Encodes the smaller rows. Format 1 is the original format of each row. Format 2 is used for a deployment with option
  * overrides, and for buckets and rules that have more than a concurrency limit. It appends the extra fields as JSON.
  */
-import type { EndpointManifest } from "@holdfast/protocol";
+import { parseExactJson, type EndpointManifest } from "@holdfast/protocol";
 
 import type { BacklogRow } from "../backlog-rows.ts";
 import type { ReleaseHistoryRow } from "../release-rows.ts";
@@ -358,7 +358,7 @@ export function encodeJsonRow(row: object): Uint8Array {
 }
 
 export function decodeJsonRow(value: Uint8Array): unknown {
-  return open(value, "A schedule").json();
+  return open(value, "A schedule").json(parseExactJson);
 }
 
 export function decodeReleaseHistory(value: Uint8Array): ReleaseHistoryRow {

@@ -1,11 +1,11 @@
 /** A request to the admin API, with the dependencies that its route needs to respond. */
 
-import { closestName, HoldfastError, roundedInteger } from "@holdfast/protocol";
+import { closestName, HoldfastError } from "@holdfast/protocol";
 
 import { parseInspected, type JsonInspection } from "../bodies/json-inspection.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
-import { invalid, parseBody, rejectRounded } from "../http/json-request.ts";
+import { invalid, parseBody } from "../http/json-request.ts";
 import type { Params } from "../http/router.ts";
 import type { BulkActions } from "./actions/bulk-actions.ts";
 import type { AdminSettings } from "./admin-settings.ts";
@@ -54,19 +54,6 @@ export function jsonOf({ body, req, inspection }: AdminExchange, valuesMax?: num
   return inspection === undefined
     ? parseBody(body, req.headers["content-type"])
     : parseInspected(body, inspection, valuesMax);
-}
-
-/**
- * Like `jsonOf`, but for a body that contains user values. Rejects an integer that JSON parsing would round, because the
- * parsed value is used rather than the original text.
- */
-export function exactJsonOf(exchange: AdminExchange, valuesMax?: number): unknown {
-  const { body, inspection } = exchange;
-  const value = jsonOf(exchange, valuesMax);
-  rejectRounded(
-    inspection !== undefined && "rounded" in inspection ? inspection.rounded : roundedInteger(body),
-  );
-  return value;
 }
 
 /** Adds the inspection of a large body. `jsonOf` reports an invalid body, so that each route chooses the error format. */

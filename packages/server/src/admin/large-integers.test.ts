@@ -10,10 +10,9 @@ it("rejects a user value that contains an integer that parsing would round", asy
   const value = '{"id":9007199254740993}';
   for (const [method, path, body] of [
     ["POST", "/schedules", `{"name":"n","service":"Greeter","handler":"echo","every":"1h","input":${value}}`],
-    ["PATCH", "/schedules/n", `{"input":${value}}`],
     ["PUT", "/services/Counter/state/k", `{"entries":${value}}`],
     ["PATCH", "/services/Counter/state/k", `{"entries":${value}}`],
-    ["PATCH", `/invocations/${id}/restart`, `{"input":${value}}`],
+    ["PATCH", `/invocations/${id}/complete-step`, `{"value":${value}}`],
     ["POST", "/invocations/bulk", `{"action":"restart","filter":{"service":"Greeter"},"patch":${value}}`],
     ["POST", "/query", '{"query":"SELECT ?","parameters":[9007199254740993]}'],
   ]) {

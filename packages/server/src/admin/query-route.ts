@@ -1,9 +1,9 @@
 /** `POST /query`: runs one SELECT over the documented views. It sees everything accepted before the request. */
 
-import { HoldfastError } from "@holdfast/protocol";
+import { HoldfastError, roundedInteger } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
-import { invalid, list, readFields, required, text } from "../http/json-request.ts";
+import { invalid, list, readFields, rejectOversized, required, text } from "../http/json-request.ts";
 import { sendBytes } from "../http/response.ts";
 import { ARROW_STREAM_TYPE } from "../query/arrow/arrow-stream.ts";
 import {
@@ -14,7 +14,7 @@ import {
 } from "../query/query-task.ts";
 import { STATEMENT_LENGTH_MAX } from "../query/statement.ts";
 import type { AdminSettings } from "./admin-settings.ts";
-import { exactJsonOf, readQuery, type AdminExchange } from "./exchange.ts";
+import { jsonOf, readQuery, type AdminExchange } from "./exchange.ts";
 import { rowsOfOthers, type RowsRequest } from "./partitions/query-rows.ts";
 import { seesPayloads } from "./payloads.ts";
 
@@ -31,7 +31,8 @@ const CONTENT_TYPES: Readonly<Record<QueryFormat, string>> = {
 export async function answerQuery(exchange: AdminExchange): Promise<undefined> {
   readQuery(exchange);
   const { engine, res, settings } = exchange;
-  const given = readFields(exactJsonOf(exchange), { query: text, parameters: list(parameter) });
+  const given = readFields(jsonOf(exchange), { query: text, parameters: list(parameter) });
+  rejectOversized(roundedInteger(exchange.body));
   const sql = required(given.query, "query");
   const parameters = given.parameters ?? [];
   // Check the size before the query is queued, because it takes up memory while it waits.

@@ -16,6 +16,7 @@ import { findService, requireKey } from "../ingress/addressing.ts";
 import { refusalOf } from "../ingress/outcome.ts";
 import { requireScope } from "../ingress/scopes.ts";
 import { param, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
+import { checkLargeNumbers } from "./large-numbers.ts";
 import { askAll, type Part } from "./partitions/gather.ts";
 import { mergePages } from "./partitions/merge-runs.ts";
 import { hiddenValue, seesPayloads } from "./payloads.ts";
@@ -104,6 +105,12 @@ async function changeFromBody(exchange: AdminExchange, mode: Mode): Promise<Admi
     contentType,
     isPatch: mode === "patch",
   });
+  checkLargeNumbers(
+    engine.tables,
+    address.service,
+    given.oversized,
+    stateRow(exchange, address)?.state.values(),
+  );
   return change(exchange, address, given, mode);
 }
 
@@ -199,9 +206,12 @@ export function keyInfo(key: string, row: Readonly<ObjectRow>): StateKeyInfo {
   };
 }
 
-/** Wraps a non-JSON value as base64. Such a value was written by an SDK that uses another encoding. */
+/**
+ * Wraps a non-JSON value as base64. Such a value was written by an SDK that uses another encoding. JSON that looks like this
+ * wrapper is wrapped too, so that writing it back does not change it.
+ */
 async function shown({ bodies }: EngineAccess, value: Uint8Array): Promise<Uint8Array> {
-  if (await bodies.runOrReject("isJson", value, undefined)) return value;
+  if (await bodies.runOrReject("isPlainStateValue", value, undefined)) return value;
   const base64 = Buffer.from(value.buffer, value.byteOffset, value.length).toString("base64");
   return Buffer.from(`{"${RAW_FIELD}":"${base64}"}`);
 }

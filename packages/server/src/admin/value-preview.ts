@@ -1,6 +1,6 @@
 /** Converts stored bytes for display. */
 
-import type { ValuePreview } from "@holdfast/protocol";
+import { parseExactJson, type ValuePreview } from "@holdfast/protocol";
 
 import { decodeUtf8, excessOf } from "../base/strict-json.ts";
 
@@ -25,7 +25,7 @@ export function previewOf(bytes: Uint8Array, isBrief = false): ValuePreview {
     excessOf(text, JSON_DEPTH_MAX) === undefined
   ) {
     try {
-      return { bytes: bytes.length, json: JSON.parse(text) as unknown };
+      return { bytes: bytes.length, json: parseExactJson(text) };
     } catch {
       // The text is not JSON, so show it as plain text.
     }

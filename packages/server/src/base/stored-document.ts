@@ -8,7 +8,7 @@
  * server or a repair may still need its content.
  */
 
-import { HoldfastError } from "@holdfast/protocol";
+import { HoldfastError, parseExactJson } from "@holdfast/protocol";
 
 /** Returns the path of the first invalid part of a value ("" for the value itself), or undefined if the value is a valid `T`. */
 export type Shape<T> = ((value: unknown) => string | undefined) & { readonly type?: readonly [T] };
@@ -23,6 +23,8 @@ export type DocumentFormat<T> = {
    * unvalidated input: if it throws, the document is reported as damaged.
    */
   readonly upgrades?: ReadonlyArray<(older: never) => unknown>;
+  /** True if the document contains users' values, whose numbers must be read exactly. */
+  readonly hasUserValues?: boolean;
 };
 
 /** `T` is an object type that has no field `version` of its own. */
@@ -48,12 +50,12 @@ export class StoredDocument<T extends object> {
 
   /** Like `read`, but returns the error, so that one unreadable document does not hide the others. */
   tryRead(key: string, text: string): T | HoldfastError {
-    const { name, shape, upgrades = [] } = this.#format;
+    const { name, shape, upgrades = [], hasUserValues = false } = this.#format;
     const unreadable = (reason: string, options?: { hint: string }): HoldfastError =>
       new HoldfastError("document-unreadable", { name, key, reason }, options);
     let stored: unknown;
     try {
-      stored = JSON.parse(text);
+      stored = hasUserValues ? parseExactJson(text) : JSON.parse(text);
     } catch {
       return unreadable("it is not valid JSON");
     }

@@ -70,11 +70,15 @@ export function excessReason(text: string, depthMax: number): string | undefined
   }
 }
 
-/** Reports the first key that occurs twice in an object or is "__proto__". `text` must be valid JSON. */
-export function suspiciousKey(text: string): JsonProblem | undefined {
+/**
+ * Reports the first key that occurs twice in an object or is "__proto__". The latter is allowed inside the top-level
+ * `valueFields`. `text` must be valid JSON.
+ */
+export function suspiciousKey(text: string, valueFields: readonly string[] = []): JsonProblem | undefined {
   /** The keys seen so far in each enclosing object. The entry for an array is undefined. */
   const enclosing: Array<Set<string> | undefined> = [];
   let isKey = false;
+  let isInValue = false;
   for (let at = 0; at < text.length; at++) {
     const unit = text.charCodeAt(at);
     if (unit === QUOTE) {
@@ -83,7 +87,8 @@ export function suspiciousKey(text: string): JsonProblem | undefined {
         const key = JSON.parse(text.slice(at, end + 1)) as string;
         const keys = enclosing.at(-1);
         if (keys?.has(key) === true) return `the key "${key}" occurs twice in one object`;
-        if (key === "__proto__") return `the key "__proto__" is not allowed`;
+        if (enclosing.length === 1) isInValue = valueFields.includes(key);
+        if (key === "__proto__" && !isInValue) return `the key "__proto__" is not allowed`;
         keys?.add(key);
         isKey = false;
       }

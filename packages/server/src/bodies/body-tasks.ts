@@ -6,14 +6,13 @@
 import { digestInput } from "@holdfast/engine";
 import type { ErrorCode, HoldfastError } from "@holdfast/protocol";
 
-import { isJson } from "../base/json-syntax.ts";
 import { prepareInput, checkValue } from "./call-input.ts";
 import { parseEventList } from "./event-list.ts";
 import { failureResponse } from "./failure-response.ts";
 import { extractValue, inspectJson } from "./json-inspection.ts";
 import { promiseResponse } from "./promise-response.ts";
 import { readRejection } from "./rejection.ts";
-import { readRestateState, readStateChange } from "./state-change.ts";
+import { isPlainStateValue, readRestateState, readStateChange } from "./state-change.ts";
 
 type Tasks = {
   readonly checkValue: typeof checkValue;
@@ -21,7 +20,7 @@ type Tasks = {
   readonly extractValue: typeof extractValue;
   readonly failureResponse: typeof failureResponse;
   readonly inspectJson: typeof inspectJson;
-  readonly isJson: typeof isJson;
+  readonly isPlainStateValue: typeof isPlainStateValue;
   readonly parseEventList: typeof parseEventList;
   readonly prepareInput: typeof prepareInput;
   readonly promiseResponse: typeof promiseResponse;
@@ -42,7 +41,7 @@ const TASKS: {
   extractValue,
   failureResponse,
   inspectJson,
-  isJson,
+  isPlainStateValue,
   parseEventList,
   prepareInput,
   promiseResponse,

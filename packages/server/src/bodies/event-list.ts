@@ -2,14 +2,17 @@
 
 import {
   HoldfastError,
+  isExactNumber,
+  oversizedNumbers,
   requireListLength,
   requireValidEvent,
   roundedInteger,
+  stringifyExactJson,
   throwForEntry,
   type EncodedEvent,
 } from "@holdfast/protocol";
 
-import { parseBody, rejectRounded, storable } from "../http/json-request.ts";
+import { parseBody, rejectOversized } from "../http/json-request.ts";
 import { checkInput } from "./input-check.ts";
 
 export type EventListRequest = {
@@ -28,7 +31,7 @@ export function parseEventList(body: Uint8Array, request: EventListRequest): Enc
   if (!Array.isArray(events) || Object.keys(list).length > 1)
     throw invalid('the body must have the form { "events": [...] }, without other fields');
   requireListLength(events.length);
-  rejectRounded(roundedInteger(body));
+  rejectOversized(roundedInteger(body));
   return events.map((entry: unknown, index) => {
     try {
       return requireValidEvent(eventOf(entry, request));
@@ -39,7 +42,8 @@ export function parseEventList(body: Uint8Array, request: EventListRequest): Enc
 }
 
 function eventOf(entry: unknown, { depthMax, scope: outer }: EventListRequest): EncodedEvent {
-  if (typeof entry !== "object" || entry === null) throw invalid("an event must be an object");
+  if (typeof entry !== "object" || entry === null || isExactNumber(entry))
+    throw invalid("an event must be an object");
   const { payload, ...fields } = entry as Record<string, unknown>;
   for (const [field, value] of Object.entries(fields)) {
     if (!TEXT_FIELDS.has(field)) throw invalid(`the field ${JSON.stringify(field.slice(0, 100))} is unknown`);
@@ -54,7 +58,8 @@ function eventOf(entry: unknown, { depthMax, scope: outer }: EventListRequest): 
       throw invalid('"base64" must be padded Base64, and cannot be combined with "payload"');
     return { name, key, id, scope, value: new Uint8Array(value) };
   }
-  const text = payload === undefined ? "" : JSON.stringify(storable(payload, "payload"));
+  const text = payload === undefined ? "" : stringifyExactJson(payload);
+  rejectOversized(oversizedNumbers(text)[0]);
   const value = new TextEncoder().encode(text);
   checkInput(value, undefined, { what: { service: "events", handler: name }, certain: undefined }, depthMax);
   return { name, key, id, scope, value };

@@ -1,6 +1,6 @@
 /** Builds the response to a call whose invocation has failed. */
 
-import { errorCatalogue, type Failure, type ProblemJson } from "@holdfast/protocol";
+import { errorCatalogue, parseExactJson, type Failure, type ProblemJson } from "@holdfast/protocol";
 
 import { failureProblem, type FailureKind } from "../http/response.ts";
 import type { SchemaProblem } from "./input-check.ts";
@@ -49,7 +49,7 @@ function failureDetails(internal: ReadonlyMap<string, string>): Record<string, u
   if (name !== undefined) details["name"] = name;
   if (data === undefined) return details;
   try {
-    details["data"] = JSON.parse(data);
+    details["data"] = parseExactJson(data);
   } catch {
     details["data"] = data; // Holdfast's SDK did not write this data, so show it unchanged.
   }

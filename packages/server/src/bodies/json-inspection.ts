@@ -3,10 +3,10 @@
  * depends on the number of values, so the main thread does not parse a request that has too many.
  */
 
-import { HoldfastError, roundedInteger } from "@holdfast/protocol";
+import { HoldfastError, isExactNumber, oversizedNumbers, stringifyExactJson } from "@holdfast/protocol";
 
 import { decodeUtf8 } from "../base/strict-json.ts";
-import { invalid, parseBody, rejectRounded, storable } from "../http/json-request.ts";
+import { invalid, parseBody, parseRequest } from "../http/json-request.ts";
 
 /** The maximum number of keys and values in a request. The largest input of a schedule has fewer. */
 export const REQUEST_VALUES_MAX = 200_000;
@@ -14,8 +14,6 @@ export const REQUEST_VALUES_MAX = 200_000;
 export type JsonInspection = {
   /** The number of keys and values at all levels. */
   readonly values: number;
-  /** The first integer that parsing rounds. */
-  readonly rounded: string | undefined;
   /** The serialized size of the field "input", in bytes. */
   readonly inputBytes: number;
 };
@@ -26,7 +24,6 @@ export function inspectJson(body: Uint8Array, contentType: string | undefined): 
   const hasInput = typeof value === "object" && value !== null && "input" in value;
   return {
     values: countValues(value),
-    rounded: roundedInteger(body),
     inputBytes: hasInput ? Buffer.byteLength(JSON.stringify(value.input)) : 0,
   };
 }
@@ -40,24 +37,35 @@ export function parseInspected(
   if (inspection instanceof HoldfastError) throw inspection;
   if (inspection.values > valuesMax)
     throw invalid(`it has more than ${valuesMax} keys and values`, { limit: valuesMax });
-  return body.length === 0 ? undefined : JSON.parse(decodeUtf8(body) ?? "");
+  return body.length === 0 ? undefined : parseRequest(decodeUtf8(body) ?? "");
 }
 
 /** Returns the field "value" of a request as JSON, and the request with null in its place. */
 export function extractValue(
   body: Uint8Array,
   contentType: string | undefined,
-): { readonly rest: Uint8Array; readonly value?: Uint8Array } {
+): { readonly rest: Uint8Array; readonly value?: EncodedValue } {
   const request = parseBody(body, contentType);
-  rejectRounded(roundedInteger(body));
   if (typeof request !== "object" || request === null || !("value" in request)) return { rest: body };
-  const value = Buffer.from(JSON.stringify(storable(request.value, "value")));
   // Serializing would turn a number that is too large into null, which counts as an absent field.
-  return { value, rest: Buffer.from(JSON.stringify(storable({ ...request, value: null }, "body"))) };
+  if (Object.values(request).some((field) => field === Infinity || field === -Infinity))
+    throw invalid("it contains a number that is too large");
+  return {
+    value: encodedValueOf(request.value),
+    rest: Buffer.from(JSON.stringify({ ...request, value: null })),
+  };
+}
+
+/** A user's value as JSON, with the result of `oversizedNumbers`. */
+export type EncodedValue = { readonly json: Uint8Array; readonly oversized: readonly string[] };
+
+export function encodedValueOf(value: unknown): EncodedValue {
+  const text = stringifyExactJson(value);
+  return { json: new TextEncoder().encode(text), oversized: oversizedNumbers(text) };
 }
 
 function countValues(value: unknown): number {
-  if (typeof value !== "object" || value === null) return 1;
+  if (typeof value !== "object" || value === null || isExactNumber(value)) return 1;
   const members: readonly unknown[] = Array.isArray(value) ? value : Object.values(value);
   let count = Array.isArray(value) ? 1 : 1 + members.length;
   for (const member of members) count += countValues(member);

@@ -117,11 +117,11 @@ test("the admin API does not parse a body with many values on the main thread", 
 test("a full queue rejects large bodies until it has room, and never small ones", async () => {
   const bodies = new BodyProcessor(true, MIB);
   const body = Buffer.from(JSON.stringify(NUMBERS));
-  const first = bodies.runOrReject("isJson", body, undefined);
-  assert.throws(() => bodies.runOrReject("isJson", body, undefined), { code: "overloaded" });
-  assert.equal(bodies.runOrReject("isJson", Buffer.from("1"), undefined), true);
+  const first = bodies.runOrReject("isPlainStateValue", body, undefined);
+  assert.throws(() => bodies.runOrReject("isPlainStateValue", body, undefined), { code: "overloaded" });
+  assert.equal(bodies.runOrReject("isPlainStateValue", Buffer.from("1"), undefined), true);
   assert.equal(await first, true);
-  const last = bodies.runOrReject("isJson", body, undefined);
+  const last = bodies.runOrReject("isPlainStateValue", body, undefined);
   bodies.close();
   await assert.rejects(Promise.resolve(last), { code: "shutting-down" });
 });
@@ -130,14 +130,15 @@ test("a task that crashes the thread does not affect the next task", async () =>
   const bodies = new BodyProcessor(true);
   const body = Buffer.from(JSON.stringify(NUMBERS));
   const crashing = bodies.run("digestInput", body, undefined as never);
-  const next = bodies.run("isJson", body, undefined);
+  const next = bodies.run("isPlainStateValue", body, undefined);
   await assert.rejects(Promise.resolve(crashing), TypeError);
   assert.equal(await next, true);
 });
 
 test("tasks that are in flight together get their own results, even if one crashes the thread", async () => {
   const bodies = new BodyProcessor(true);
-  const check = (text: string) => bodies.run("isJson", Buffer.from(text.padEnd(MIB / 4)), undefined);
+  const check = (text: string) =>
+    bodies.run("isPlainStateValue", Buffer.from(text.padEnd(MIB / 4)), undefined);
   const crash = () => bodies.run("digestInput", Buffer.alloc(MIB / 4), undefined as never);
   const tasks = [check("1"), check("x"), crash(), check("x"), check("2")];
   const outcomes = await Promise.allSettled(tasks.map((task) => Promise.resolve(task)));
@@ -151,7 +152,7 @@ test("a thread receives several medium bodies in one tick, up to a limit", async
   const bodies = new BodyProcessor(true);
   const body = Buffer.from("1".padEnd(MIB / 4));
   const post = t.mock.method(Worker.prototype, "postMessage");
-  const tasks = Array.from({ length: 20 }, async () => bodies.run("isJson", body, undefined));
+  const tasks = Array.from({ length: 20 }, async () => bodies.run("isPlainStateValue", body, undefined));
   // Only microtasks run here, so no reply can arrive.
   for (let i = 0; i < 1_000; i++) await Promise.resolve();
   assert.equal(post.mock.callCount(), 8);

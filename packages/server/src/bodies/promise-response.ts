@@ -1,9 +1,9 @@
 /** Builds the responses about a durable promise, which contain its value. */
 
-import { isDeepStrictEqual } from "node:util";
-
 import {
   HoldfastError,
+  isSameJson,
+  parseExactJson,
   problemJson,
   type ErrorSource,
   type PromiseState,
@@ -53,7 +53,7 @@ export function promiseResponse(
   { stored, given, report }: PackedResults & { readonly report: PromiseReport },
 ): PromiseResponse {
   const state = promiseState(values, stored);
-  if (report.kind === "already" && !isDeepStrictEqual(state, promiseState(values, given))) {
+  if (report.kind === "already" && !isSameJson(state, promiseState(values, given))) {
     const error = new HoldfastError("promise-already-completed", { ...report.names, existing: state });
     return { isConflict: true, json: Buffer.from(JSON.stringify(problemJson(error, report.source))) };
   }
@@ -77,7 +77,7 @@ function jsonOf(bytes: Uint8Array): unknown {
   const text = decodeUtf8(bytes) ?? "";
   if (text === "") return undefined;
   try {
-    return JSON.parse(text);
+    return parseExactJson(text);
   } catch {
     return text;
   }

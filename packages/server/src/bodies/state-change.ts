@@ -1,8 +1,9 @@
 /** Parses the requests that change the state of an object or workflow. */
 
 import { BinaryReader, BinaryWriter } from "@holdfast/engine";
-import { roundedInteger } from "@holdfast/protocol";
+import { isJsonObject, oversizedNumbers, stringifyExactJson } from "@holdfast/protocol";
 
+import { isJson } from "../base/json-syntax.ts";
 import {
   count,
   invalid,
@@ -11,9 +12,7 @@ import {
   parseBody,
   readFields,
   record,
-  rejectRounded,
   required,
-  storable,
   text,
   type Field,
 } from "../http/json-request.ts";
@@ -22,6 +21,8 @@ import {
 export const STATE_VERSION_MAX: number = Number.MAX_SAFE_INTEGER - 1;
 /** The field that carries non-JSON bytes in requests and responses. */
 export const RAW_FIELD = "$raw";
+/** Only this many bytes are searched for `RAW_FIELD`, so that other values are not parsed. */
+const FIRST_KEY_BYTES = 64;
 const BYTE_MAX = 255;
 
 /** `edits` is one array of bytes, because passing many small values between threads is slow. Read it with `eachEdit`. */
@@ -37,21 +38,21 @@ export type RestateStateChange = {
 export function readStateChange(
   body: Uint8Array,
   { contentType, isPatch }: { readonly contentType: string | undefined; readonly isPatch: boolean },
-): StateChange {
+): StateChange & { readonly oversized: readonly string[] } {
   const value = parseBody(body, contentType);
-  rejectRounded(roundedInteger(body));
+  const oversized = oversizedNumbers(new TextDecoder().decode(body));
   const shape = {
     expectedVersion: stateVersion,
-    entries: record((entry, path) => encode(storable(entry, path))),
+    entries: record(encode),
   };
   if (!isPatch) {
     const { expectedVersion, entries } = readFields(value, shape);
-    return { expectedVersion, edits: packEdits([], required(entries, "entries")) };
+    return { expectedVersion, oversized, edits: packEdits([], required(entries, "entries")) };
   }
   const { expectedVersion, entries = [], remove = [] } = readFields(value, { ...shape, remove: list(text) });
   const edits = packEdits(new Set(remove), entries);
   if (edits.length === 0) throw invalid('specify at least one state key in "entries" or "remove"');
-  return { expectedVersion, edits };
+  return { expectedVersion, oversized, edits };
 }
 
 /** Parses the request of Restate's admin API, which ignores unknown fields. */
@@ -95,11 +96,25 @@ function stateVersion(value: unknown, path: string): number {
   return version;
 }
 
+/** Returns true if a stored value is JSON that a state change would not mistake for wrapped bytes. */
+export function isPlainStateValue(value: Uint8Array): boolean {
+  if (!isJson(value)) return false;
+  const json = Buffer.from(value.buffer, value.byteOffset, value.length);
+  return (
+    !json.subarray(0, FIRST_KEY_BYTES).includes(`"${RAW_FIELD}"`) ||
+    !isRawWrapper(JSON.parse(json.toString()))
+  );
+}
+
+function isRawWrapper(value: unknown): value is Record<typeof RAW_FIELD, unknown> {
+  return isJsonObject(value) && Object.keys(value).length === 1 && RAW_FIELD in value;
+}
+
 function encode(value: unknown): Uint8Array {
-  if (typeof value === "object" && value !== null && Object.keys(value).length === 1 && RAW_FIELD in value) {
+  if (isRawWrapper(value)) {
     return Buffer.from(text(value[RAW_FIELD], RAW_FIELD), "base64");
   }
-  return Buffer.from(JSON.stringify(value));
+  return Buffer.from(stringifyExactJson(value));
 }
 
 /** Parses bytes given as a list of numbers or as a string. */

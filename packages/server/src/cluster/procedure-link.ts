@@ -2,7 +2,6 @@
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { buffer } from "node:stream/consumers";
-import { deserialize, serialize } from "node:v8";
 
 import type { Placement } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
@@ -11,6 +10,7 @@ import type { Clock } from "../base/clock.ts";
 import type { CallOptions, PartitionCalls, Procedure } from "../engine/partition-calls.ts";
 import type { Lead, LeaderWatch } from "./leader-watch.ts";
 import { isForPartition, MISDIRECTED, PARTITION_HEADER, RETRY_MS, type PeerClient } from "./peer-link.ts";
+import { decodeProcedureValue, encodeProcedureValue } from "./procedure-codec.ts";
 
 export const PROCEDURE_HEADER = "x-holdfast-procedure";
 const TIMEOUT_MS = 10_000;
@@ -64,7 +64,7 @@ export class ProcedureLink implements PartitionCalls {
     const local = partition === this.placement.partition ? this.#procedures.get(name) : undefined;
     if (local !== undefined) return (await local(input as never)) as Output;
     const { clock, watchOf } = this.#parts;
-    const body = serialize(input);
+    const body = encodeProcedureValue(input);
     const until = clock.elapsed() + timeoutMs;
     for (let leftMs = timeoutMs; leftMs > 0; leftMs = until - clock.elapsed()) {
       const lead = await watchOf(partition).next(leftMs);
@@ -96,7 +96,9 @@ export class ProcedureLink implements PartitionCalls {
     request.on("response", (response) => {
       buffer(response)
         .then((bytes) =>
-          resolve(response.statusCode === MISDIRECTED ? "unreachable" : (deserialize(bytes) as Reply)),
+          resolve(
+            response.statusCode === MISDIRECTED ? "unreachable" : (decodeProcedureValue(bytes) as Reply),
+          ),
         )
         .catch(() => resolve("lost"));
     });
@@ -115,12 +117,14 @@ export class ProcedureLink implements PartitionCalls {
     const body = await buffer(req).catch(() => undefined);
     if (body === undefined) return; // The caller has disconnected.
     try {
-      res.end(serialize({ output: await run(deserialize(body) as never) } satisfies Reply));
+      res.end(
+        encodeProcedureValue({ output: await run(decodeProcedureValue(body) as never) } satisfies Reply),
+      );
     } catch (cause) {
       if (!(cause instanceof HoldfastError)) this.#parts.onDefect(cause);
       const { code, message, hint, details } =
         cause instanceof HoldfastError ? cause : new HoldfastError("internal-error");
-      res.end(serialize({ error: { code, message, hint, details } } satisfies Reply));
+      res.end(encodeProcedureValue({ error: { code, message, hint, details } } satisfies Reply));
     }
   }
 }

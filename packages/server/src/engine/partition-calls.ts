@@ -5,7 +5,7 @@
 
 import type { Placement } from "@holdfast/engine";
 
-/** Names a procedure. Its input and output can be any values that `structuredClone` accepts. */
+/** Names a procedure. Its input and output can be any values that `structuredClone` accepts, and exact numbers. */
 export type Procedure<Input, Output> = {
   readonly name: string;
   readonly signature?: (input: Input) => Output;

@@ -3,7 +3,17 @@
  * and the expected value.
  */
 
-import { closestName, HoldfastError, parseInstant, roundedIntegerMessage } from "@holdfast/protocol";
+import {
+  closestName,
+  HoldfastError,
+  isExactNumber,
+  isJsonObject,
+  needsExactParsing,
+  parseExactJson,
+  parseInstant,
+  roundedIntegerMessage,
+  shortText,
+} from "@holdfast/protocol";
 
 import { decodeUtf8, excessReason, suspiciousKey } from "../base/strict-json.ts";
 
@@ -14,6 +24,8 @@ type Shape = Readonly<Record<string, Field<unknown>>>;
 export type FieldsOf<S extends Shape> = { readonly [K in keyof S]?: ReturnType<S[K]> };
 
 const DEPTH_MAX = 64;
+/** The top-level fields that carry users' values. They are parsed exactly, and may contain any key. */
+const VALUE_FIELDS = ["input", "patch", "value", "result", "entries", "events"];
 const JSON_TYPE = /^application\/(?:[\w.+-]+\+)?json\s*(?:;|$)/i;
 
 export function isJsonType(contentType: string): boolean {
@@ -32,18 +44,33 @@ export function parseBody(body: Uint8Array, contentType: string | undefined): un
   if (excess !== undefined) throw invalid(`it ${excess}`);
   let value: unknown;
   try {
-    value = JSON.parse(text);
+    value = parseRequest(text);
   } catch (error) {
     throw new HoldfastError("body-invalid-json", { reason: parseReason(error) });
   }
-  const suspicious = suspiciousKey(text);
+  const suspicious = suspiciousKey(text, VALUE_FIELDS);
   if (suspicious !== undefined) throw invalid(suspicious);
   return value;
 }
 
-/** Rejects a body for which `roundedInteger` has returned an integer. */
-export function rejectRounded(rounded: string | undefined): void {
-  if (rounded !== undefined) throw invalid(roundedIntegerMessage("the body", rounded).replace(/\.$/, ""));
+/** Like `parseBody`, without its checks. */
+export function parseRequest(json: string): unknown {
+  const request: unknown = JSON.parse(json);
+  if (!isJsonObject(request)) return request;
+  const names = VALUE_FIELDS.filter((name) => Object.hasOwn(request, name));
+  if (names.length === 0 || !needsExactParsing(json)) return request;
+  const exact = parseExactJson(json) as typeof request;
+  for (const name of names) request[name] = exact[name];
+  return request;
+}
+
+/** Rejects a body in which `oversizedNumbers` or `roundedInteger` has found a number. */
+export function rejectOversized(number: string | undefined): void {
+  if (number === undefined) return;
+  const reason = /^-?\d+$/.test(number)
+    ? roundedIntegerMessage("the body", number).replace(/\.$/, "")
+    : "the body contains a number that is too large for JavaScript. Pass it as a string";
+  throw invalid(reason, { oversizedNumber: shortText(number, 100) });
 }
 
 /** Returns the parser's message, without the excerpt of the body that the parser appends. */
@@ -69,7 +96,7 @@ export function fields<S extends Shape>(shape: S): Field<FieldsOf<S>> {
 
 /** Removes the fields that are not in `shape` from an object. */
 export function onlyKnown(value: unknown, shape: object): unknown {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
+  if (!isJsonObject(value)) return value;
   return Object.fromEntries(Object.entries(value).filter(([name]) => Object.hasOwn(shape, name)));
 }
 
@@ -88,7 +115,8 @@ export function boolean(value: unknown, path: string): boolean {
   return value;
 }
 
-export function count(value: unknown, path: string): number {
+export function count(given: unknown, path: string): number {
+  const value = isExactNumber(given) ? Number(given.rawJSON) : given;
   if (typeof value !== "number" || !Number.isSafeInteger(value) || value < 0) {
     throw expected(path, "a non-negative integer");
   }
@@ -130,7 +158,7 @@ export function anything(value: unknown): unknown {
   return value;
 }
 
-/** Accepts any value that can be stored as JSON again. JSON parses 1e999 as Infinity, which would be serialized as null. */
+/** Accepts any value that can be stored as JSON. A caller in this process can pass Infinity, which would be serialized as null. */
 export function storable(value: unknown, path: string): unknown {
   if (hasInfinity(value)) throw invalid(`"${path}" contains a number that is too large`, { field: path });
   return value;
@@ -142,7 +170,7 @@ function hasInfinity(value: unknown): boolean {
 }
 
 function object(value: unknown, path: string): object {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) throw expected(path, "an object");
+  if (!isJsonObject(value)) throw expected(path, "an object");
   return value;
 }
 

@@ -1,7 +1,8 @@
 import { readFlow } from "../../calling/call-options.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import { connectTo } from "../../shared/connect-to.ts";
-import { JSON_HELP, readValue } from "../../shared/json-input.ts";
+import { JSON_HELP, readJson } from "../../shared/json-input.ts";
+import { checkLargeIntegers } from "../../shared/large-numbers.ts";
 
 export const send: Command = defineCommand({
   description: "Prints the event ID as soon as the event is durably stored.",
@@ -30,7 +31,8 @@ export const send: Command = defineCommand({
     },
   ],
   async run({ args: [name = "", given], options, out, environment }) {
-    const payload = await readValue(given, "payload", environment);
+    const payload = await readJson(given, "payload", environment);
+    await checkLargeIntegers(payload, "payload");
     const address = { key: options.key, id: options.id, ...readFlow(options) };
     const sent = await connectTo(options, environment).emit({ name }, payload, address);
     out.result(sent, () => {

@@ -1,7 +1,10 @@
+import { parseAwakeableId } from "@holdfast/protocol";
+
 import { readFlow } from "../../calling/call-options.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
 import { connectTo } from "../../shared/connect-to.ts";
-import { JSON_HELP, readValue } from "../../shared/json-input.ts";
+import { JSON_HELP, readJson } from "../../shared/json-input.ts";
+import { checkLargeIntegers } from "../../shared/large-numbers.ts";
 import {
   awakeableIn,
   promiseAddress,
@@ -29,11 +32,14 @@ export const resolve: Command = defineCommand({
     const awakeable = awakeableIn(args);
     if (awakeable !== undefined) {
       const { id, text } = awakeable;
-      const given = await readValue(text, "value", environment);
+      const given = await readJson(text, "value", environment);
+      const invocationId = parseAwakeableId(id)?.invocationId;
+      if (invocationId !== undefined) await checkLargeIntegers(given, "value", { admin, invocationId });
       return reportAwakeable(id, await admin.settleAwakeable(id).resolve(given), out);
     }
-    const value = await readValue(args[2], "value", environment);
+    const value = await readJson(args[2], "value", environment);
     const address = promiseAddress(args);
+    await checkLargeIntegers(value, "value", { admin, service: address.service });
     const settled = await admin
       .settlePromise(address.service, address.key, address.name, readFlow(options))
       .resolve(value);

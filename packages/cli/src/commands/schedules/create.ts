@@ -2,7 +2,7 @@ import { callArgs } from "../../calling/call-options.ts";
 import { callTarget } from "../../calling/call-target.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
 import { connectTo } from "../../shared/connect-to.ts";
-import { readValue } from "../../shared/json-input.ts";
+import { readJson } from "../../shared/json-input.ts";
 import { readScheduleOptions, scheduleOptions } from "./schedule-options.ts";
 import { showPlanned, showSchedule } from "./schedule-view.ts";
 
@@ -37,7 +37,7 @@ export const create: Command = defineCommand({
     const info = await connectTo(options, environment).admin.schedules.create(args[0] ?? "", ref, {
       ...readScheduleOptions(options),
       ...(key === undefined ? {} : { key }),
-      input: await readValue(args[2], "input", environment),
+      input: await readJson(args[2], "input", environment),
       paused: options.paused,
       replace: options.replace,
       dryRun: options["dry-run"],

@@ -1,7 +1,7 @@
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
 import { connectTo } from "../../shared/connect-to.ts";
-import { JSON_HELP, readValue } from "../../shared/json-input.ts";
+import { JSON_HELP, readJson } from "../../shared/json-input.ts";
 import { choiceOf } from "../../shared/read-option.ts";
 import { NAME_ARGUMENT, readScheduleOptions, scheduleOptions } from "./schedule-options.ts";
 import { showPlanned } from "./schedule-view.ts";
@@ -32,7 +32,7 @@ export const update: Command = defineCommand({
     const unset = options.unset
       .map((option) => choiceOf([...Object.keys(scheduleOptions), "input"], option, "--unset"))
       .map((option) => [option.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase()), null] as const);
-    const input = await readValue(options.input, "input", environment);
+    const input = await readJson(options.input, "input", environment);
     const changes = {
       ...Object.fromEntries(unset),
       ...readScheduleOptions(options),

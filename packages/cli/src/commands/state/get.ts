@@ -26,10 +26,7 @@ export const get: Command = defineCommand({
   ],
   async run({ args, options, out, environment }) {
     const { service, key } = objectAddress(args[0] ?? "");
-    // Keep integers exact, because the output may be edited and written back.
-    const state = await connectTo(options, environment).admin.state.get(service, key, {
-      exactIntegers: true,
-    });
+    const state = await connectTo(options, environment).admin.state.get(service, key);
     const [, name] = args;
     if (name !== undefined) {
       if (!Object.hasOwn(state.entries, name)) throw noEntry(`${service}/${key}`, name, state.entries);

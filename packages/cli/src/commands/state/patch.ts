@@ -1,3 +1,5 @@
+import { isJsonObject } from "@holdfast/protocol";
+
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
 import { connectTo } from "../../shared/connect-to.ts";
@@ -53,7 +55,6 @@ async function readEntries(
 ): Promise<Readonly<Record<string, unknown>> | undefined> {
   const entries = await readJson(given, "entries", environment);
   if (entries === undefined) return undefined;
-  if (typeof entries === "object" && entries !== null && !Array.isArray(entries))
-    return entries as Readonly<Record<string, unknown>>;
+  if (isJsonObject(entries)) return entries;
   throw usageError("The entries must be a JSON object", { hint: `Use the form {"name": value, …}.` });
 }

@@ -1,4 +1,4 @@
-import { counted, encodeValue, type StreamEvent } from "@holdfast/protocol";
+import { counted, stringifyExactJson, type StreamEvent } from "@holdfast/protocol";
 
 import { readFlow } from "../../calling/call-options.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
@@ -41,10 +41,7 @@ export const read: Command = defineCommand({
     const printed = new Map<number, number>();
     for await (const event of client.stream(name, { scope, invocationId, from, after: options.after })) {
       if (!out.isJson) show(event, printed, out);
-      else
-        out.jsonLine(
-          event.type === "item" ? { ...event, value: JSON.parse(storedText(event.value)) as unknown } : event,
-        );
+      else out.jsonLine(event.type === "item" ? { ...event, value: event.value ?? null } : event);
     }
   },
 });
@@ -55,7 +52,7 @@ function show(event: StreamEvent, printed: Map<number, number>, out: Output): vo
   else if (event.type === "item") {
     const { value, execution } = event;
     if (execution !== undefined) printed.set(execution, (printed.get(execution) ?? 0) + 1);
-    out.printText(typeof value === "string" ? value.replace(/\n$/, "") : storedText(value));
+    out.printText(typeof value === "string" ? value.replace(/\n$/, "") : stringifyExactJson(value ?? null));
   } else {
     const count = printed.get(event.execution);
     printed.delete(event.execution);
@@ -64,8 +61,4 @@ function show(event: StreamEvent, printed: Map<number, number>, out: Output): vo
         `Withdrawn: ${counted(count, "item")} from a step of ${event.invocationId} that failed or was interrupted.`,
       );
   }
-}
-
-function storedText(value: unknown): string {
-  return new TextDecoder().decode(encodeValue(value)) || "null";
 }

@@ -4,6 +4,7 @@ import {
   actionFields,
   actionInfo,
   HoldfastError,
+  isJsonObject,
   parseDuration,
   type ActionFieldKinds,
   type ActionValues,
@@ -11,6 +12,7 @@ import {
   type Verdict,
 } from "@holdfast/protocol";
 
+import type { EncodedValue } from "../../bodies/json-inspection.ts";
 import {
   boolean,
   count,
@@ -52,7 +54,7 @@ export type ActionRequest = {
   /** For a move, the verdicts from `judgeMoves`. Never stored. */
   readonly verdicts?: Verdicts;
   /** For a large step result, the JSON that replaces `value`. Never stored. */
-  readonly encodedValue?: Uint8Array | undefined;
+  readonly encodedValue?: EncodedValue | undefined;
 } & {
   readonly [
     Each in ActionFieldKinds as Each["kind"] extends "duration" ? `${Each["name"]}Ms` : Each["name"]
@@ -82,8 +84,7 @@ const READERS: { readonly [Kind in keyof ActionValues]: Field<ReadValues[Kind]> 
     throw invalid(`specify "${path}.command" or "${path}.step", not both`, { field: path });
   },
   patch: (value, path) => {
-    if (typeof value === "object" && !Array.isArray(value))
-      return storable(value, path) as ReadValues["patch"];
+    if (isJsonObject(value)) return storable(value, path) as ReadValues["patch"];
     throw notPatch(path);
   },
 };

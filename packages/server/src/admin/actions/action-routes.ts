@@ -5,13 +5,22 @@ import {
   actionInfo,
   closestName,
   HoldfastError,
+  oversizedNumbers,
   type InvocationAction,
 } from "@holdfast/protocol";
 
-import { boolean, count, invalid, oneOf, readFields, required } from "../../http/json-request.ts";
+import {
+  boolean,
+  count,
+  invalid,
+  oneOf,
+  readFields,
+  rejectOversized,
+  required,
+} from "../../http/json-request.ts";
 import { pathNotFound } from "../../http/request-path.ts";
 import {
-  exactJsonOf,
+  jsonOf,
   withInspection,
   param,
   readQuery,
@@ -20,6 +29,7 @@ import {
 } from "../exchange.ts";
 import { requireInvocation, resolveFilter } from "../invocations/invocation-lookup.ts";
 import { readFilter } from "../invocations/invocation-search.ts";
+import { acceptsLargeNumbers } from "../large-numbers.ts";
 import { askAll, PING } from "../partitions/gather.ts";
 import { requireRole } from "../route-roles.ts";
 import { actionShape, readAction, type ActionRequest } from "./action-request.ts";
@@ -66,7 +76,7 @@ function actionInPath(exchange: AdminExchange): InvocationAction {
 
 export async function startBulk(exchange: AdminExchange): Promise<AdminAnswer> {
   readQuery(exchange);
-  const value = exactJsonOf(exchange);
+  const value = jsonOf(exchange);
   const named = readFields(
     fieldsWhere(value, (name) => name === "action"),
     BULK_FIELDS,
@@ -93,6 +103,12 @@ export async function startBulk(exchange: AdminExchange): Promise<AdminAnswer> {
       'command numbers can differ between invocations, so specify the step by name in "result.step"';
     throw invalid(reason, { field: "result.command" });
   }
+  // Each restart checks the numbers for its own service. Reject the job now if no service could accept them.
+  const { tables } = exchange.engine;
+  const [oversized] = oversizedNumbers(JSON.stringify(request));
+  const services = filter.service === undefined ? [...tables.services.keys()] : [filter.service];
+  if (oversized !== undefined && !services.some((service) => acceptsLargeNumbers(tables, service)))
+    rejectOversized(oversized);
   const { dryRun = false, limit = BULK_LIMIT_DEFAULT, repeat = false, includeCancelled = false } = given;
   // Reject the request if a partition is already unavailable. A job that has started waits for it instead.
   await askAll(exchange.engine, PING, undefined);
@@ -129,10 +145,10 @@ function fieldsWhere(value: unknown, isWanted: (name: string) => boolean): unkno
 async function requestOf(exchange: AdminExchange, action: ActionRequest["action"]): Promise<ActionRequest> {
   const { engine, body, req, inspection } = exchange;
   if (action !== "complete-step" || inspection === undefined)
-    return readAction(action, exactJsonOf(exchange, action === "restart" ? Infinity : undefined));
+    return readAction(action, jsonOf(exchange, action === "restart" ? Infinity : undefined));
   const { rest, value } = await engine.bodies.runOrReject("extractValue", body, req.headers["content-type"]);
   return {
-    ...readAction(action, exactJsonOf(await withInspection({ ...exchange, body: rest }))),
+    ...readAction(action, jsonOf(await withInspection({ ...exchange, body: rest }))),
     encodedValue: value,
   };
 }

@@ -130,6 +130,7 @@ const PROGRESS = object<Progress>({
 
 const JOB = new StoredDocument({
   name: "bulk job",
+  hasUserValues: true,
   shape: object<Job>({
     order: ORDER,
     orderedAt: number,

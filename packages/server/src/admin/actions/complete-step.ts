@@ -13,7 +13,9 @@ import {
 } from "@holdfast/engine";
 import { HoldfastError, MessageType, type RunCommand } from "@holdfast/protocol";
 
+import { encodedValueOf } from "../../bodies/json-inspection.ts";
 import { invalid } from "../../http/json-request.ts";
+import { checkLargeNumbers } from "../large-numbers.ts";
 import { nameOf, readHistory, readsClock, type Step } from "../restart/history.ts";
 import type { ActionRequest } from "./action-request.ts";
 
@@ -30,7 +32,8 @@ export function prepareCompleteStep(
   row: Readonly<Invocation>,
   request: ActionRequest,
 ): { readonly record: ActionRecords["complete-step"]; readonly reason?: string } {
-  const value = request.encodedValue ?? new TextEncoder().encode(JSON.stringify(request.value));
+  const { json: value, oversized } = request.encodedValue ?? encodedValueOf(request.value);
+  checkLargeNumbers(tables, row.target.service, oversized);
   const record = { kind: "complete-step", id: row.id, result: { kind: "value", value } } as const;
   // The state machine rejects this record and reports the reason.
   if (row.status !== "paused") return { record: { ...record, completionId: 0, staysPaused: false } };

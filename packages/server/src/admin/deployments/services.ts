@@ -15,6 +15,7 @@ import {
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { findService } from "../../ingress/addressing.ts";
 import { param, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
+import { acceptsLargeNumbers } from "../large-numbers.ts";
 import { restateService } from "../restate/service-view.ts";
 import { allDeployments, takingOver } from "./deployment-lookup.ts";
 import { deploymentUse, type DeploymentUse } from "./deployment-use.ts";
@@ -62,6 +63,7 @@ function serviceInfo(engine: EngineAccess, use: DeploymentUse, row: ServiceRow):
     handlers: manifest.handlers
       .map((handler) => handlerInfo(engine, row, handler))
       .toSorted((a, b) => (a.name < b.name ? -1 : 1)),
+    ...(acceptsLargeNumbers(engine.tables, manifest.name) ? { acceptsLargeNumbers: true } : {}),
     deployments: serving.map((deployment) => ({
       id: deployment.id,
       revision: deployment.revisions[manifest.name] ?? 0,

@@ -10,21 +10,24 @@ import {
   encodeMessage,
   formatJsonPath,
   HoldfastError,
+  isExactNumber,
+  isJsonObject,
   MessageType,
+  parseExactJson,
   shortText,
   type InputChange,
   type InputCommand,
 } from "@holdfast/protocol";
 
 import { checkEncoded } from "../../bodies/input-check.ts";
-import { invalid } from "../../http/json-request.ts";
+import { encodedValueOf } from "../../bodies/json-inspection.ts";
 import type { ActionRequest } from "../actions/action-request.ts";
+import { checkLargeNumbers } from "../large-numbers.ts";
 import { hasEffect, nameOf, type Step } from "./history.ts";
 
 const CHANGES_SHOWN = 20;
 const VALUE_LENGTH_MAX = 100;
 
-type Json = Readonly<Record<string, unknown>>;
 /** `field` is the value's property name in the object that contains it. */
 type Value = { readonly field: string | undefined; readonly value: unknown };
 /**
@@ -66,13 +69,13 @@ export class InputEdit {
     if (entry === undefined) return undefined;
     const old = decodeMessage(MessageType.Input, entry.body) as InputCommand;
     const before = parsed(old.value);
-    if (input === undefined && !isObject(before))
+    if (input === undefined && !isJsonObject(before))
       throw new HoldfastError("input-not-patchable", { invocationId: row.id });
-    refuseRounded(input ?? patch);
     const after = input === undefined ? merged(before, patch) : input;
     if (isDeepStrictEqual(before, after)) return undefined;
-    const value = new TextEncoder().encode(JSON.stringify(after));
+    const { json: value, oversized } = encodedValueOf(after);
     const { service, handler } = row.target;
+    checkLargeNumbers(tables, service, oversized, [old.value]);
     const certain = tables.deployments
       .get(deployment ?? "")
       ?.manifest.services.find(({ name }) => name === service)
@@ -92,7 +95,7 @@ export class InputEdit {
     if (isDeepStrictEqual(before, after)) return;
     if (before !== undefined) this.#outdated.push({ field: path.at(-1), value: before });
     const areLists = Array.isArray(before) && Array.isArray(after);
-    if (areLists || (isObject(before) && isObject(after))) {
+    if (areLists || (isJsonObject(before) && isJsonObject(after))) {
       const [old, now] = [new Map(Object.entries(before)), new Map(Object.entries(after))];
       if (areLists ? hasShifted(before, after) : hasShifted([...old.keys()], [...now.keys()]))
         this.#shifted ??= formatJsonPath(path);
@@ -184,19 +187,6 @@ export class InputEdit {
 }
 
 /**
- * Rejects unsafe integers. Numbers in the request are parsed as doubles, so a 64-bit id may have been rounded to a different
- * id.
- */
-function refuseRounded(edit: unknown): void {
-  for (const { field, value } of valuesIn({ field: undefined, value: edit })) {
-    if (Number.isInteger(value) && !Number.isSafeInteger(value))
-      throw invalid(
-        `${field === undefined ? "the input" : shown(field)} is a large number that may have been rounded in transit. To preserve it, patch only the other fields`,
-      );
-  }
-}
-
-/**
  * Returns true if items have changed position. Changing items in place, appending items and removing them from the end do
  * not count.
  */
@@ -216,7 +206,7 @@ function movedIn(before: readonly unknown[], after: readonly unknown[]): Readonl
 function* scalarsIn(whole: unknown): Generator<string> {
   for (const { value } of valuesIn({ field: undefined, value: whole })) {
     if (typeof value === "string") yield value;
-    else if (typeof value === "number" || exact.isRawJSON(value)) yield JSON.stringify(value);
+    else if (typeof value === "number" || isExactNumber(value)) yield JSON.stringify(value);
   }
 }
 
@@ -226,8 +216,8 @@ function wordsOf(text: string): readonly string[] {
 
 /** Applies a JSON Merge Patch (RFC 7396). Objects are merged, null removes a field, and any other value replaces the old one. */
 function merged(target: unknown, patch: unknown): unknown {
-  if (!isObject(patch)) return patch;
-  const fields = new Map(Object.entries(isObject(target) ? target : {}));
+  if (!isJsonObject(patch)) return patch;
+  const fields = new Map(Object.entries(isJsonObject(target) ? target : {}));
   for (const [name, value] of Object.entries(patch)) {
     if (value === null) fields.delete(name);
     else fields.set(name, merged(fields.get(name), value));
@@ -235,29 +225,18 @@ function merged(target: unknown, patch: unknown): unknown {
   return Object.fromEntries(fields);
 }
 
-const exact = JSON as typeof JSON & { rawJSON(text: string): unknown; isRawJSON(value: unknown): boolean };
-
-/**
- * Returns undefined if the bytes are not JSON. A number that a double cannot represent, such as a 64-bit id, keeps its
- * source text.
- */
+/** Returns undefined if the bytes are not JSON. */
 function parsed(bytes: Uint8Array): unknown {
-  const keep = (_: string, value: unknown, { source = "" }: { source?: string } = {}): unknown =>
-    typeof value === "number" && String(value) !== source ? exact.rawJSON(source) : value;
   try {
-    return JSON.parse(new TextDecoder().decode(bytes), keep);
+    return parseExactJson(new TextDecoder().decode(bytes));
   } catch {
     return undefined;
   }
 }
 
-function isObject(value: unknown): value is Json {
-  return typeof value === "object" && value !== null && !Array.isArray(value) && !exact.isRawJSON(value);
-}
-
 function* valuesIn(whole: Value): Generator<Value> {
   yield whole;
-  if (!isObject(whole.value) && !Array.isArray(whole.value)) return;
+  if (!isJsonObject(whole.value) && !Array.isArray(whole.value)) return;
   for (const [field, value] of Object.entries(whole.value)) yield* valuesIn({ field, value });
 }
 

@@ -4,14 +4,14 @@ import type { Invocation, Work } from "@holdfast/engine";
 import { HoldfastError, type InputChange, type InvocationActionResponse } from "@holdfast/protocol";
 
 import { listed } from "../../base/shown-length.ts";
+import { encodedValueOf } from "../../bodies/json-inspection.ts";
 import type { ActionRequest } from "../actions/action-request.ts";
 import { deploymentFor } from "../deployments/deployment-lookup.ts";
+import { checkLargeNumbers } from "../large-numbers.ts";
 import { failureOf, newestOf, originalOf, readHistory, UnsafeRestart } from "./history.ts";
 import { InputEdit } from "./input-edit.ts";
 import { requireRestartable, restartFrom, type How, type Planner } from "./restart-records.ts";
 import { TreePlanner, withoutCallees, type RestartTree } from "./restart-tree.ts";
-
-const utf8 = new TextEncoder();
 
 const ALL_FAILED =
   "If that work neither compensated for a failure nor reversed an earlier step, use --from all-failed";
@@ -44,8 +44,14 @@ function* restartOf(
   how: How,
 ): Work<RestartTree> {
   if (result !== undefined) {
-    const edited = { kind: "value", value: utf8.encode(JSON.stringify(result.value)) } as const;
+    const { json, oversized } = encodedValueOf(result.value);
+    const edited = { kind: "value", value: json } as const;
     const command = "command" in result ? result.command : yield* commandNamed(engine, row, result.step);
+    if (oversized.length > 0) {
+      const { steps } = yield* readHistory(engine.tables, row);
+      const replaced = steps.find(({ index }) => index === command)?.value;
+      checkLargeNumbers(engine.tables, row.target.service, oversized, [replaced]);
+    }
     return withoutCallees(
       engine.tables,
       yield* restartFrom(engine, row, { ...how, fromCommand: command, result: edited }),

@@ -11,6 +11,7 @@ import {
 import {
   HoldfastError,
   OVERLAPS,
+  oversizedNumbers,
   SCHEDULE_STATUSES,
   shortText,
   type BackfillResponse,
@@ -38,6 +39,7 @@ import {
   shortField,
 } from "../../schedules/schedule-check.ts";
 import { dueTime } from "../../schedules/ticks.ts";
+import { checkLargeNumbers } from "../large-numbers.ts";
 import { BACKFILL_FIELDS, planBackfill } from "./backfill-plan.ts";
 import { relatedPeriods, twinWarnings } from "./related-schedules.ts";
 import { scheduleInfo, statusOf } from "./schedule-view.ts";
@@ -120,7 +122,7 @@ export class ScheduleOperations {
       service: required(fields.service, "service"),
       handler: required(fields.handler, "handler"),
     };
-    this.#check(settings);
+    this.#check(name, settings);
     const now = this.#engine.now();
     const known = this.#engine.tables.schedules.get(name);
     requireUnambiguous(settings, known && settingsOfSchedule(known));
@@ -145,7 +147,7 @@ export class ScheduleOperations {
       value === null ? [field as keyof ScheduleSettings] : [],
     );
     const settings = settingsOfSchedule({ ...row, set: updatedSet(row, { set, unset }) });
-    this.#check(settings);
+    this.#check(name, settings);
     return withDateWarnings(await this.#change(name, { op: "update", set, unset }), request);
   }
 
@@ -209,12 +211,16 @@ export class ScheduleOperations {
   }
 
   /** Rejects settings that would cause every run to be rejected. */
-  #check(settings: ScheduleSettings): void {
+  #check(name: string, settings: ScheduleSettings): void {
     const { service, input } = settings;
     const handler = findHandler(findService(this.#engine.tables, service), settings.handler);
     refuseUnsigned(handler);
     checkTogether(settings, handler.kind);
     const value = Buffer.from(input === undefined ? "" : JSON.stringify(input));
+    const { tables } = this.#engine;
+    const row = tables.schedules.get(name);
+    const replaced = Buffer.from(JSON.stringify((row && settingsOfSchedule(row).input) ?? null));
+    checkLargeNumbers(tables, service, oversizedNumbers(value.toString()), [replaced]);
     checkEncoded(value, { what: { service, handler: handler.name }, certain: handler.certain?.input });
   }
 

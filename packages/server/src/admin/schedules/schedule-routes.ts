@@ -4,7 +4,7 @@ import type { ScheduleInfo } from "@holdfast/protocol";
 
 import { checkInputSize } from "../../schedules/schedule-check.ts";
 import {
-  exactJsonOf,
+  jsonOf,
   param,
   queryBoolean,
   queryCount,
@@ -41,7 +41,7 @@ function ofOne(
 function bodyOf(exchange: AdminExchange): unknown {
   const { inspection } = exchange;
   if (inspection !== undefined && "inputBytes" in inspection) checkInputSize(inspection.inputBytes, "input");
-  return exactJsonOf(exchange);
+  return jsonOf(exchange);
 }
 
 function shown({ operator }: AdminExchange, info: ScheduleInfo): ScheduleInfo {

@@ -1,0 +1,32 @@
+/** The two forms in which a client takes and returns values. See the `exactValues` option of `connect`. */
+import {
+  decodeValue,
+  encodeValue,
+  parseExactJson,
+  stringifyExactJson,
+  ValueDecodeError,
+} from "@holdfast/protocol";
+
+export interface ValueFormat {
+  /** Parses a response that may contain values in their stored form. */
+  readonly parse: (text: string) => unknown;
+  /** `what` names the value in an UnstorableValueError. */
+  readonly encode: (value: unknown, what: string) => Uint8Array;
+  readonly decode: (bytes: Uint8Array) => unknown;
+}
+
+export const DECODED_VALUES: ValueFormat = { parse: JSON.parse, encode: encodeValue, decode: decodeValue };
+
+export const EXACT_VALUES: ValueFormat = {
+  parse: parseExactJson,
+  encode: (value) => new TextEncoder().encode(value === undefined ? "" : stringifyExactJson(value)),
+  decode(bytes) {
+    if (bytes.length === 0) return undefined;
+    try {
+      return parseExactJson(new TextDecoder("utf-8", { fatal: true }).decode(bytes));
+    } catch (cause) {
+      if (cause instanceof ValueDecodeError) throw cause;
+      throw new ValueDecodeError("The stored value is not JSON in UTF-8", { cause });
+    }
+  },
+};

@@ -1,0 +1,42 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import fc from "fast-check";
+
+import { isSameJson, oversizedNumbers, parseExactJson, stringifyExactJson } from "./exact-json.ts";
+
+it("writes back the values that it has read", () => {
+  for (const text of [
+    "18446744073709551615",
+    "[-9223372036854775808,0.1234567890123456789012,1e400,1E-400,1.0,-0,7,true,null]",
+    '{"__proto__":{"a":1.10},"rawJSON":"1","toJSON":1,"\\\\":"\\"1.0"}',
+    '[{"$bigint":"007"},{"$date":"2026-01-01"},{"$set":[1,1]},{"$undefined":true}]',
+    '[{ "$bytes":"aGk="},{"$bytes":"aGk="}]',
+  ])
+    assert.equal(stringifyExactJson(parseExactJson(text)), text);
+});
+
+it("agrees with JSON.parse on all other values", () => {
+  const agrees = fc.property(fc.jsonValue(), fc.nat(2), (value, indent) => {
+    const text = JSON.stringify(value, undefined, indent);
+    assert.deepEqual(parseExactJson(`[${text}, 1.0]`)[0], JSON.parse(text));
+  });
+  fc.assert(agrees, { seed: 1, numRuns: 500 });
+  assert.throws(() => parseExactJson("[1.0 2]"), SyntaxError);
+});
+
+it("compares numbers by their exact value", () => {
+  for (const [a, b, expected] of [
+    ['{"a":1.0,"b":[0.50,100]}', '{"b":[5e-1,1E2],"a":1}', true],
+    ["9007199254740993", "9007199254740992", false],
+    ["1e400", "1e401", false],
+    ["-1.0", "1", false],
+    ["1.0", '{"rawJSON":"1.0"}', false],
+  ])
+    assert.equal(isSameJson(parseExactJson(a), parseExactJson(b)), expected, a);
+});
+
+it("finds the numbers that are too large for a JavaScript handler", () => {
+  const text = '["9007199254740995",9007199254740992,-9007199254740993,0.12345678901234567890,1e400]';
+  assert.deepEqual(oversizedNumbers(text), ["-9007199254740993", "1e400"]);
+});

@@ -1,0 +1,154 @@
+/**
+ * Parses and serializes JSON without changing the values in it. Use it for users' values that are displayed, edited or passed
+ * on. Tags such as `$bigint` are not decoded. A number that JavaScript would write differently, such as a 64-bit ID, 1e400 or
+ * 1.0, becomes a `JSON.rawJSON` object, which `JSON.stringify` writes as its source text.
+ */
+
+import { roundedInteger } from "./rounded-integer.ts";
+import { ValueDecodeError } from "./value-error.ts";
+import { BUFFER_MARK } from "./value-marks.ts";
+
+/** A number with its source text. Its type is "object", so code that walks a value must test for it first. */
+export type ExactNumber = { readonly rawJSON: string };
+
+/** Node 20 and older browsers lack these functions. */
+const { rawJSON, isRawJSON } = JSON as {
+  rawJSON?: (text: string) => ExactNumber;
+  isRawJSON?: (value: unknown) => boolean;
+};
+
+/** The parsed objects that had `BUFFER_MARK`, which is whitespace and would otherwise be lost. */
+const buffers = new WeakSet<object>();
+
+export function isExactNumber(value: unknown): value is ExactNumber {
+  return isRawJSON?.(value) === true;
+}
+
+/** Returns true for a JSON object, as opposed to an array, an exact number or a primitive. */
+export function isJsonObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === "object" && value !== null && !Array.isArray(value) && !isExactNumber(value);
+}
+
+/** Throws SyntaxError for invalid JSON, and ValueDecodeError if this runtime would have to round a number. */
+export function parseExactJson(text: string): unknown {
+  const plain: unknown = JSON.parse(text);
+  return needsExactParsing(text) ? parseValid(text) : plain;
+}
+
+/** Returns true if `JSON.parse` would lose a part of the values in `text`. */
+export function needsExactParsing(text: string): boolean {
+  for (const _ of unusualNumbers(text)) return true;
+  return text.includes(BUFFER_MARK);
+}
+
+/** Like `JSON.stringify`, but a parsed Buffer remains a Buffer. Use it for values that will be stored. */
+export function stringifyExactJson(value: unknown): string {
+  const text = JSON.stringify(value);
+  return value !== undefined && text.includes('{"$bytes":') ? withBufferMarks(value) : text;
+}
+
+/** Compares parsed values. The order of keys and the notation of numbers do not matter. */
+export function isSameJson(a: unknown, b: unknown): boolean {
+  if (isNumber(a) && isNumber(b))
+    return a === b || normalized(JSON.stringify(a)) === normalized(JSON.stringify(b));
+  if (Array.isArray(a) && Array.isArray(b))
+    return a.length === b.length && a.every((item, index) => isSameJson(item, b[index]));
+  if (!isJsonObject(a) || !isJsonObject(b)) return a === b;
+  const keys = Object.keys(a);
+  return (
+    keys.length === Object.keys(b).length &&
+    keys.every((key) => Object.hasOwn(b, key) && isSameJson(a[key], b[key]))
+  );
+}
+
+/** Returns the numbers in `text` that a JavaScript handler would read as a different integer or as an infinity. */
+export function oversizedNumbers(text: string): string[] {
+  const encoder = new TextEncoder();
+  return [...new Set(unusualNumbers(text))].filter(
+    (source) => !Number.isFinite(Number(source)) || roundedInteger(encoder.encode(source)) !== undefined,
+  );
+}
+
+/** Yields the numbers that JavaScript would write differently. */
+function* unusualNumbers(text: string): Generator<string> {
+  const token = /"|-?\d[\d.eE+-]*/g;
+  for (let match; (match = token.exec(text)) !== null;) {
+    const [source] = match;
+    if (source === '"') token.lastIndex = endOfString(text, match.index);
+    else if (String(Number(source)) !== source) yield source;
+  }
+}
+
+/** Returns the index after the string that starts at `start`. A regular expression would overflow the stack on a long one. */
+function endOfString(text: string, start: number): number {
+  for (let end = text.indexOf('"', start + 1); end !== -1; end = text.indexOf('"', end + 1)) {
+    let backslashes = 0;
+    while (text[end - backslashes - 1] === "\\") backslashes++;
+    if (backslashes % 2 === 0) return end + 1;
+  }
+  return text.length;
+}
+
+/** `text` must be valid JSON, so separators can be skipped. An open object collects its keys and values alternately. */
+function parseValid(text: string): unknown {
+  const token = /["{}[\]]|[\w.+-]+/g;
+  const enclosing: Array<{ readonly items: unknown[]; readonly start: number }> = [];
+  let items: unknown[] = [];
+  for (let match; (match = token.exec(text)) !== null;) {
+    const { 0: source, index } = match;
+    if (source === "{" || source === "[") {
+      enclosing.push({ items, start: index });
+      items = [];
+    } else if (source === "}" || source === "]") {
+      const value = source === "]" ? items : objectOf(items);
+      const { items: outer = [], start = 0 } = enclosing.pop() ?? {};
+      if (text.startsWith(BUFFER_MARK, start)) buffers.add(value);
+      items = outer;
+      items.push(value);
+    } else if (source === '"') {
+      token.lastIndex = endOfString(text, index);
+      items.push(JSON.parse(text.slice(index, token.lastIndex)));
+    } else items.push(literalOf(source));
+  }
+  return items[0];
+}
+
+function objectOf(items: readonly unknown[]): object {
+  const entries: Array<[string, unknown]> = [];
+  for (let at = 0; at < items.length; at += 2) entries.push([items[at] as string, items[at + 1]]);
+  return Object.fromEntries(entries);
+}
+
+function literalOf(source: string): unknown {
+  const value: unknown = JSON.parse(source);
+  if (typeof value !== "number" || String(value) === source) return value;
+  if (rawJSON !== undefined) return rawJSON(source);
+  if (normalized(String(value)) === normalized(source)) return value;
+  throw new ValueDecodeError(
+    `This runtime cannot preserve the number ${source.slice(0, 40)}. Use a current browser, or Node 22 or later`,
+  );
+}
+
+function withBufferMarks(value: unknown): string {
+  if (Array.isArray(value)) return `[${value.map((item) => withBufferMarks(item ?? null)).join(",")}]`;
+  if (!isJsonObject(value) || typeof value["toJSON"] === "function") return JSON.stringify(value);
+  const fields = Object.entries(value)
+    .filter(([, item]) => item !== undefined)
+    .map(([key, item]) => `${JSON.stringify(key)}:${withBufferMarks(item)}`);
+  return `{${buffers.has(value) ? " " : ""}${fields.join(",")}}`;
+}
+
+function isNumber(value: unknown): boolean {
+  return typeof value === "number" || isExactNumber(value);
+}
+
+/** Returns the same string for all notations of a number. */
+function normalized(source: string): string {
+  const [mantissa = "", exponent = "0"] = source.toLowerCase().split("e");
+  const [integer = "", fraction = ""] = mantissa.split(".");
+  const digits = (integer + fraction).replace(/^-?0*/, "");
+  let end = digits.length;
+  while (digits[end - 1] === "0") end--;
+  const magnitude = Number(exponent) + digits.length - fraction.length;
+  return end === 0 ? "0" : `${source.startsWith("-") ? "-" : ""}0.${digits.slice(0, end)}e${magnitude}`;
+}
