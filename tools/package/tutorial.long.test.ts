@@ -1,6 +1,6 @@
 /**
  * Follows docs/start/tutorial.md with the packed product in an empty directory. The commands run as printed, except that they
- * use free ports, the new tarball and a local alert receiver. With a port other than the default, the CLI needs HOLDFAST_TOKEN.
+ * use free ports, the new tarball and a local alert receiver.
  */
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -114,8 +114,7 @@ it("the tutorial leads from an empty directory to a monitored server with a back
   const firstServer = await startServer();
   write();
   await start().says(/The handlers are listening on http:/);
-  // With an explicit HOLDFAST_ADMIN_URL, the CLI does not fall back to HOLDFAST_ADMIN_TOKEN.
-  loaded = '. ./production.env; export HOLDFAST_TOKEN="$HOLDFAST_ADMIN_TOKEN"\n';
+  loaded = ". ./production.env\n";
   await run();
   await run();
   assert.equal(await statusOf(8080, "/restate/workflow/deploy/shop-44/attach"), 401);

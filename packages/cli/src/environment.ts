@@ -32,3 +32,12 @@ export function processEnvironment(): Environment {
     now: () => Date.now(),
   };
 }
+
+/** Returns true if the address belongs to the server that the variables configure, or is the default address. */
+export function isOwnServer(adminUrl: string | undefined, variables: Environment["variables"]): boolean {
+  if (adminUrl === undefined) return true;
+  const { hostname = "", port } = URL.parse(adminUrl) ?? {};
+  // Another local port may be a tunnel to another server.
+  const ownPort = variables["HOLDFAST_ADMIN_PORT"]?.trim() || "9070";
+  return ["localhost", "127.0.0.1", "[::1]"].includes(hostname) && port === ownPort;
+}

@@ -47,7 +47,7 @@ test("the hint for a 401 response names the rejected token, or the variables to 
   ] as const) {
     const options = { code: "unauthorized", status: 401, hint: "Send a header.", source };
     const error = new HoldfastClientError("No token", options);
-    assert.match(failureOf(error, { variables, hasAdminUrl: false }).hint, expected);
+    assert.match(failureOf(error, { variables }).hint, expected);
   }
 });
 

@@ -15,7 +15,7 @@ import {
 } from "@holdfast/protocol";
 
 import { CliError } from "./cli-error.ts";
-import type { Environment } from "./environment.ts";
+import { isOwnServer, type Environment } from "./environment.ts";
 import { ExitCode } from "./exit-code.ts";
 import { plain, type Paint } from "./output/paint.ts";
 
@@ -34,18 +34,15 @@ export type Failure = {
 /** The inputs that determine which token a command sends. See `adminTokenFor`. */
 type TokenSources = {
   readonly variables: Environment["variables"];
-  /** True if an option specifies the address of the admin API. */
-  readonly hasAdminUrl: boolean;
+  /** The address of the admin API, if an option specifies it. */
+  readonly adminUrl?: string | undefined;
 };
 
 /**
  * Converts an error to a `Failure` and redacts any URLs in it. Many messages quote an argument, which may be a URL that
  * contains a password.
  */
-export function failureOf(
-  error: unknown,
-  tokens: TokenSources = { variables: {}, hasAdminUrl: false },
-): Failure {
+export function failureOf(error: unknown, tokens: TokenSources = { variables: {} }): Failure {
   const failure = ofAnything(error, tokens);
   const { message, hint } = failure;
   return {
@@ -111,7 +108,7 @@ function suggestion(meant: CliError["options"]["meant"]): string | undefined {
 }
 
 /** Returns the hint for a 401 response. The server's own hint refers to headers, which CLI users do not set. */
-function tokenHint(source: string, { variables, hasAdminUrl }: TokenSources): string | undefined {
+function tokenHint(source: string, { variables, adminUrl }: TokenSources): string | undefined {
   const isSet = (name: string): boolean => (variables[name]?.trim() ?? "") !== "";
   const rejected = (name: string): string =>
     `The server rejected the token in ${name}. Set ${name} to a valid token for this server.`;
@@ -121,8 +118,8 @@ function tokenHint(source: string, { variables, hasAdminUrl }: TokenSources): st
   }
   if (source !== "admin") return undefined;
   if (isSet("HOLDFAST_TOKEN")) return rejected("HOLDFAST_TOKEN");
-  if (hasAdminUrl || isSet("HOLDFAST_ADMIN_URL"))
-    return "The admin API requires a token. Set HOLDFAST_TOKEN. The CLI does not use HOLDFAST_ADMIN_TOKEN if you specify an admin URL.";
+  if (!isOwnServer(adminUrl ?? (variables["HOLDFAST_ADMIN_URL"] || undefined), variables))
+    return "The admin API requires a token. Set HOLDFAST_TOKEN. The CLI does not use HOLDFAST_ADMIN_TOKEN for this address, only for the local port in HOLDFAST_ADMIN_PORT.";
   if (isSet("HOLDFAST_ADMIN_TOKEN")) return rejected("HOLDFAST_ADMIN_TOKEN");
   return "The admin API requires a token. Set HOLDFAST_TOKEN or HOLDFAST_ADMIN_TOKEN.";
 }

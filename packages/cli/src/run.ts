@@ -18,8 +18,8 @@ export async function runCommandLine(words: readonly string[], environment: Envi
     return await dispatch(words, environment, out);
   } catch (error) {
     const { failureLines, failureOf } = await import("./failure.ts");
-    const hasAdminUrl = early.some((word) => /^--(admin-url|against)(=|$)/.test(word));
-    const failure = failureOf(error, { variables: environment.variables, hasAdminUrl });
+    const adminUrl = /(?:^|\n)--(?:admin-url|against)[=\n]([^\n]*)/.exec(early.join("\n"))?.[1];
+    const failure = failureOf(error, { variables: environment.variables, adminUrl });
     out.error(out.isJson ? [JSON.stringify(failure)] : failureLines(failure, out.paintNote));
     return failure.exitCode;
   }

@@ -2,7 +2,7 @@ import { connect, type Client } from "@holdfast/client";
 
 import { usageError } from "../cli-error.ts";
 import type { ConnectionValues } from "../command.ts";
-import type { Environment } from "../environment.ts";
+import { isOwnServer, type Environment } from "../environment.ts";
 
 /** Returns a client for the server given by the options, the environment variables or the defaults. */
 export function connectTo(
@@ -26,13 +26,13 @@ export function connectTo(
 
 /**
  * Returns the admin token, or an empty string if there is none. Falls back to the server's own HOLDFAST_ADMIN_TOKEN, which
- * is set inside a server's container. The fallback applies only if no admin URL is given, so that this token is never sent
- * to another address.
+ * is set inside a server's container. The fallback applies only to the address of the server that the same variables
+ * configure, so that this token is never sent to another server.
  */
 export function adminTokenFor(adminUrl: string | undefined, variables: Environment["variables"]): string {
   const { HOLDFAST_TOKEN, HOLDFAST_ADMIN_TOKEN } = variables;
   // A token read from a file often ends with a newline.
-  return HOLDFAST_TOKEN?.trim() || (adminUrl === undefined && HOLDFAST_ADMIN_TOKEN?.trim()) || "";
+  return HOLDFAST_TOKEN?.trim() || (isOwnServer(adminUrl, variables) && HOLDFAST_ADMIN_TOKEN?.trim()) || "";
 }
 
 function address(
