@@ -61,7 +61,7 @@ function hashOf(program: string): string {
   hash.update(program);
   hash.update(readFileSync(join(ROOT, "package-lock.json")));
   const sources = readdirSync(import.meta.dirname, { withFileTypes: true })
-    .filter((entry) => entry.isFile() && !entry.name.endsWith(".test.ts"))
+    .filter((entry) => entry.isFile() && /(?<!\.test)\.(ts|mjs)$/.test(entry.name))
     .map(({ name }) => name);
   for (const name of sources.toSorted()) hash.update(readFileSync(join(import.meta.dirname, name)));
   return hash.digest("hex").slice(0, 16);

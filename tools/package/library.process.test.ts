@@ -14,7 +14,8 @@ test("packing fails if the code cannot be built, but installing the clone succee
   for (const path of ["package.json", "tools/package", "packages/cli/bin"])
     cpSync(join(ROOT, path), join(clone, path), { recursive: true });
   const npm = (words, variables = {}) =>
-    spawnSync("npm", words, {
+    spawnSync(["npm", ...words].join(" "), {
+      shell: true, // On Windows, npm is a batch file.
       cwd: clone,
       encoding: "utf8",
       env: { PATH: process.env["PATH"], HOME: clone, npm_config_update_notifier: "false", ...variables },
