@@ -11,12 +11,14 @@ import { dirname, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import { fingerprint, INPUTS_FILE } from "../../packages/cli/bin/current-build.mjs";
+import { commonJsEntry, LOADER_FILE } from "./commonjs-entry.mjs";
 import { COMPILER_FILE, minifiedCompiler } from "./compiler.mjs";
 import { bundlePage, CONSOLE, DASHBOARD, embedConsole } from "./console.mjs";
 import { declarationsOf } from "./declarations.mjs";
 import { embedThreads } from "./embed-threads.mjs";
 import { LIBRARY, PORTABLE, PROGRAMS } from "./entry-points.mjs";
 import { LICENSES_FILE, licensesOf } from "./licenses.mjs";
+import { versionCheck, withOptionalImports } from "./version-check.mjs";
 
 /** The directories that this script writes. Other contents of dist/, such as the executable, are not touched. */
 const FOLDERS = ["console", "node", "portable", "slipway", "types"];
@@ -26,6 +28,8 @@ const HERE = "tools/package";
  * minified and contain the name of each source file.
  */
 const WITHOUT_MAPS = /^packages\/(cli|server|engine|storage|log-\w+)\//;
+/** The documentation comments of class and object members, which esbuild keeps. Editors read them from the declarations. */
+const MEMBER_COMMENT = /^ +\/\*\*(?:[^*]|\*(?!\/))*\*\/\n/gm;
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const dist = join(root, "dist");
@@ -125,9 +129,8 @@ async function compile(build) {
     absWorkingDir: root,
     // The oldest Node that can run handlers. The newer APIs that it lacks are polyfilled.
     target: "node20.11",
-    define: { "Promise.withResolvers": "withResolvers" },
     inject: [`${HERE}/older-node.mjs`],
-    alias: { "node:sqlite": join(root, HERE, "sqlite.mjs") },
+    alias: { "node:sqlite": join(root, HERE, "sqlite.mjs"), "node:sea": join(root, HERE, "sea.mjs") },
     // Dependencies of workspaces alone are bundled. Users install the drivers for shared logs and outboxes if they need
     // them.
     external: Object.keys({ ...dependencies, ...peerDependencies }),
@@ -168,21 +171,41 @@ async function compile(build) {
       const sources = metafile.outputs[`dist/${name.replace(/\.map$/, "")}`]?.inputs ?? {};
       const hasMap =
         platform === "node" && Object.keys(sources).every((source) => !WITHOUT_MAPS.test(source));
-      if (hasMap) files.set(name, contents);
-      else if (!name.endsWith(".map"))
-        files.set(name, Buffer.from(text.replace(/^\/\/# sourceMappingURL=.*\n$/m, "")));
+      if (!name.endsWith(".map")) {
+        const code = hasMap
+          ? text
+          : text.replace(/^\/\/# sourceMappingURL=.*\n$/m, "").replaceAll(MEMBER_COMMENT, "");
+        files.set(name, Buffer.from(withOptionalImports(code)));
+      } else if (hasMap) files.set(name, contents);
     }
   }
+  completeEntryPoints(files);
   files.set(`node/${LICENSES_FILE}`, Buffer.from(licensesOf(root, inputs)));
   return { files, inputs };
+}
+
+/**
+ * Adds a version check and a CommonJS variant to each entry point for Node.
+ *
+ * @param {Map<string, Uint8Array>} files
+ */
+function completeEntryPoints(files) {
+  files.set(`node/${LOADER_FILE}`, readFileSync(join(root, HERE, LOADER_FILE)));
+  for (const entry of Object.keys(LIBRARY)) {
+    const code = new TextDecoder().decode(files.get(`node/${entry}.js`));
+    // No line is added, so that the source map stays valid.
+    files.set(`node/${entry}.js`, Buffer.from(`import "./${entry}.check.js"; ${code}`));
+    files.set(`node/${entry}.check.js`, Buffer.from(versionCheck(entry)));
+    files.set(`node/${entry}.cjs`, Buffer.from(commonJsEntry(entry)));
+  }
 }
 
 /** @param {ReadonlyMap<string, Uint8Array>} files */
 function isMade(files) {
   try {
     const found = FOLDERS.flatMap((folder) =>
-      readdirSync(join(dist, folder), { recursive: true, withFileTypes: true }).filter((entry) =>
-        entry.isFile(),
+      readdirSync(join(dist, folder), { recursive: true, withFileTypes: true }).filter(
+        (entry) => entry.isFile() && !entry.name.startsWith("."),
       ),
     );
     return (
