@@ -129,7 +129,8 @@ describe("the framework guides", () => {
     return start(`exec ${commands.at(-1)}`, at);
   };
 
-  for (const page of readdirSync(PAGES).filter((name) => name !== "README.md")) {
+  // The NestJS guide needs a generated project, so packages/cli/src/init/real-projects.long.test.ts follows it.
+  for (const page of readdirSync(PAGES).filter((name) => name !== "README.md" && name !== "nest.md")) {
     it(`${page}: the app runs a workflow, and a cancellation stops a step`, async () => {
       const port = await freePort();
       await using app = await follow(page, directory.make(page.replace(".md", "")), port);

@@ -4,13 +4,18 @@ import { join, relative, resolve } from "node:path";
 import { shownLine } from "@holdfast/protocol";
 
 import { defineCommand, type Command } from "../command.ts";
-import { install, installationsFor } from "../init/install-tools.ts";
+import { formatSources } from "../init/format-sources.ts";
+import { inspectProject } from "../init/inspect-project.ts";
+import { install, installationsFor, nodePackage } from "../init/install-tools.ts";
+import { addCommand, findPackageManager, runCommand } from "../init/package-commands.ts";
+import { planSample } from "../init/plan-sample.ts";
 import { writeProject } from "../init/write-project.ts";
 
 export const init: Command = defineCommand({
   description:
-    "Creates a small project with a workflow, a test, and scripts to run them. Existing files are not overwritten. The command then installs " +
-    "typescript and @types/node for editor completion and type checking. It also installs Node 24 if your version is older.",
+    "Adds a workflow, a test, and scripts to run them to a new or existing project. The command follows the project's package manager, " +
+    "module system, tsconfig and test runner, and does not overwrite files or scripts. It installs typescript and @types/node if " +
+    "they are needed, and a newer Node if yours cannot run the server.",
   args: [{ name: "directory", help: "project directory; default: the current directory", optional: true }],
   options: {
     "no-install": { type: "boolean", help: "do not install packages" },
@@ -21,12 +26,21 @@ export const init: Command = defineCommand({
   ],
   async run({ args, options, out, environment }) {
     const directory = resolve(environment.directory, args[0] ?? "");
-    const { written, services, commands } = writeProject(directory);
+    const project = inspectProject(directory);
+    const manager = findPackageManager(directory, environment.variables["npm_config_user_agent"]);
+    const sample = planSample(project);
+    const { services } = sample;
+    const { written, scripts } = writeProject(project, sample);
+    formatSources(
+      project,
+      [services, sample.test.path].filter((path) => written.includes(path)),
+    );
+    const commands = { dev: runCommand(manager, scripts.dev), test: runCommand(manager, scripts.test) };
     const { platform, arch, versions } = process;
-    const userAgent = environment.variables["npm_config_user_agent"];
+    const nodeVersion = "bun" in versions || "deno" in versions ? undefined : versions.node;
     const installed: string[] = [];
     const missing: string[] = [];
-    for (const installation of installationsFor({ platform, arch, nodeVersion: versions.node, userAgent })) {
+    for (const installation of installationsFor(project, manager, { platform, arch, nodeVersion })) {
       const { packages, command } = installation;
       if (!options["no-install"]) out.progress(`Installing ${packages.join(", ")}`);
       const isInstalled = !options["no-install"] && (await install(installation, directory, environment));
@@ -39,8 +53,11 @@ export const init: Command = defineCommand({
       ...(path === "" ? [] : [[`cd ${shownLine(/[^\w./\\-]/.test(path) ? `"${path}"` : path)}`, ""]]),
       ...(canImportHoldfast(directory)
         ? []
-        : [["npm install …", "use the file or Git URL from which you got Holdfast"]]),
-      ...missing.map((command) => [command, ""] as const),
+        : [[addCommand(manager, ["…"]), "use the file or Git URL from which you got Holdfast"]]),
+      ...missing.map(
+        (command) =>
+          [command, options["no-install"] ? "" : "this installation failed; run it to see why"] as const,
+      ),
       [commands.test, "test a 20-second workflow without waiting"],
       [commands.dev, "run the workflow and print example calls"],
     ] as const;
@@ -52,6 +69,10 @@ export const init: Command = defineCommand({
           : `Wrote ${written.join(", ")}.`,
       );
       if (installed.length > 0) out.print(`Installed ${installed.join(", ")}.`);
+      if (!project.isEmpty && installed.includes(nodePackage(process)))
+        out.print(
+          "The project's scripts now run on this Node version. If the project has native add-ons, rebuild them.",
+        );
       out.print("Next:");
       for (const [line, what] of next) out.print(`  ${line.padEnd(width)} ${what}`.trimEnd());
       out.print(`Add your own services to ${services}. The dev server reloads the file when you save it.`);

@@ -1,61 +1,74 @@
-/**
- * The files of a new project: a workflow, its test, and the configuration that an editor needs for completion and type
- * checking.
- */
-
-/** Returns the source files by path. `extension` is "ts", or "mts" in a package whose .ts files are CommonJS. */
-export function sourceFiles(extension: string): Readonly<Record<string, string>> {
-  return {
-    [`src/services.${extension}`]: SERVICES,
-    [`src/services.test.${extension}`]: TEST.replace("EXTENSION", extension),
-    "tsconfig.json": TSCONFIG,
-  };
-}
+/** The contents of the files that `init` writes. The code passes the recommended rules of typescript-eslint. */
+import type { Sample } from "./plan-sample.ts";
 
 /** The .gitignore entries: installed packages, and the default data directories of `holdfast dev` and `holdfast serve`. */
 export const IGNORED = ["node_modules/", ".holdfast/", "holdfast-data/"] as const;
 
-const SERVICES = `import { workflow } from "holdfast";
-
-/** Runs once per key, for example "shop-42". After a crash, the workflow resumes after its last completed step. */
-export const deploy = workflow("deploy", async (ctx) => {
+export function servicesSource(sample: Sample): string {
+  const type = sample.isTypeScript ? ": string" : "";
+  return `${importLine(sample, "workflow", "holdfast")}
+// Runs once per key, for example "shop-42". After a crash, the workflow resumes
+// after its last completed step.
+${sample.usesRequire ? "exports." : "export const "}deploy = workflow("deploy", async (ctx) => {
   const image = await ctx.run("build", () => build(ctx.key));
-  await ctx.sleep("20s"); // Try kill -9 during this sleep, then restart.
+  await ctx.sleep("20s"); // Kill the process during this sleep, then restart.
   await ctx.run("switch traffic", () => switchTraffic(image));
   return \`\${image} is live\`;
 });
 
-// Your own code: call any API or database here.
+// Your own code: call any API or database here. The functions can be async.
 
-async function build(release: string) {
+function build(release${type}) {
   console.log(\`building \${release}\`);
   return \`image-of-\${release}\`;
 }
 
-async function switchTraffic(image: string) {
+function switchTraffic(image${type}) {
   console.log(\`switching traffic to \${image}\`);
 }
 `;
+}
 
-const TEST = `import assert from "node:assert/strict";
-import { test } from "node:test";
-
-import { createTestEngine } from "holdfast/testing";
-
-import { deploy } from "./services.EXTENSION";
-
-test("a release goes live", async (t) => {
+export function testSource(sample: Sample): string {
+  const { framework, specifier } = sample.test;
+  const assertion =
+    framework === "node:test"
+      ? 'assert.equal(await release.attach(), "image-of-shop-42 is live");'
+      : 'expect(await release.attach()).toBe("image-of-shop-42 is live");';
+  return `${testImports(sample)}
+${importLine(sample, "deploy", specifier)}
+${framework === "node:test" && sample.test.path.endsWith("ts") ? "void " : ""}test("a release goes live", async () => {
   const engine = await createTestEngine({ services: [deploy] });
-  t.after(() => engine.close());
+  try {
+    const release = await engine.send(deploy, "shop-42");
+    await engine.advance("20s"); // Advances the engine's clock without waiting.
 
-  const release = await engine.send(deploy, "shop-42");
-  await engine.advance("20s"); // Advances the engine's clock without waiting.
-
-  assert.equal(await release.attach(), "image-of-shop-42 is live");
+    ${assertion}
+  } finally {
+    await engine.close();
+  }
 });
 `;
+}
 
-const TSCONFIG = `{
+/** The test selects the Node environment, because the project's default may be a simulated browser. */
+function testImports(sample: Sample): string {
+  const { framework } = sample.test;
+  const engine = importLine(sample, "createTestEngine", "holdfast/testing");
+  if (framework === "node:test")
+    return `import assert from "node:assert/strict";\nimport { test } from "node:test";\n\n${engine}`;
+  const runner = framework === undefined ? "" : importLine(sample, "expect, test", framework);
+  if (framework === "vitest") return `// @vitest-environment node\n${engine}${runner}`;
+  return `${framework === "bun:test" ? "" : "/** @jest-environment node */\n"}${runner}${engine}`;
+}
+
+function importLine({ usesRequire }: Sample, names: string, specifier: string): string {
+  return usesRequire
+    ? `const { ${names} } = require("${specifier}");\n`
+    : `import { ${names} } from "${specifier}";\n`;
+}
+
+export const TSCONFIG = `{
   "compilerOptions": {
     "target": "es2024",
     "module": "nodenext",

@@ -1,24 +1,29 @@
 /**
- * Tests the packed product in an empty project, on the oldest supported Node and on the newest that `holdfast init` would
- * install. This file is not assigned to a CI shard, so every CI run includes it. Set HOLDFAST_NODES to test other versions
- * instead.
+ * Tests the packed product in an empty project, on each Node in the table of docs/operations/packaging.md and on the one that
+ * `holdfast init` would install. Every CI run includes this file. Set HOLDFAST_NODES to test the server on other versions.
  */
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { after, before, describe, it } from "node:test";
 
 import { Child, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { installationsFor } from "./install-tools.ts";
+import { nodePackage } from "./install-tools.ts";
+import { findUnsupportedUses } from "./testing/newer-built-ins.ts";
+import { AI_SDK, documentedRuntimes, packTarball, testEntryPoints } from "./testing/runtimes.ts";
 
 const ROOT = join(import.meta.dirname, "../../../..");
 const { engines } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
-const OLDEST = `${engines.node.replace(">=", "")}.0`;
-const onOldNode = { platform: process.platform, arch: process.arch, nodeVersion: "20.0.0" };
-const [NODE_PACKAGE, RANGE_OF_INIT] = installationsFor(onOldNode).at(-1).packages[0].split("@");
-const VERSIONS = process.env["HOLDFAST_NODES"]?.split(",") ?? [OLDEST, RANGE_OF_INIT];
+const [NODE_PACKAGE, RANGE_OF_INIT] = nodePackage(process).split("@");
+const DOCUMENTED = documentedRuntimes().filter(({ name }) => name === "Node.js");
+const SERVING = DOCUMENTED.filter(({ serves }) => serves).map(({ version }) => version);
+const VERSIONS = process.env["HOLDFAST_NODES"]?.split(",") ?? new Set([...SERVING, RANGE_OF_INIT]);
+const RUNTIMES = [
+  ...DOCUMENTED.filter(({ serves }) => !serves),
+  ...Array.from(VERSIONS, (version) => ({ name: "Node.js", version, embeds: true, serves: true })),
+];
 /** The response timeout. A call whose handler keeps failing would otherwise wait forever. */
 const RESPONSE_MS = 60_000;
 const FREE_PORTS = ["--ingress-port", "0", "--admin-port", "0", "--json"];
@@ -54,6 +59,7 @@ const INVOCATION_LIST = `SELECT inv.*, inv.retry_count AS num_retries, dp.id IS 
 /** A project directory outside the repository. Its own Node comes first on the PATH of its commands. */
 class Project {
   readonly folder = new TemporaryDirectory().path;
+  readonly node = join(this.folder, "node_modules", NODE_PACKAGE, "bin/node");
   readonly #children: Child[] = [];
   readonly #options = {
     directory: this.folder,
@@ -71,7 +77,15 @@ class Project {
       "handlers.mts": HANDLERS,
     };
     for (const [name, text] of Object.entries(files)) writeFileSync(join(this.folder, name), text);
-    await this.run("npm", "install", "--no-audit", "--no-fund", tarball, `${NODE_PACKAGE}@${version}`);
+    await this.run(
+      "npm",
+      "install",
+      "--no-audit",
+      "--no-fund",
+      tarball,
+      AI_SDK,
+      `${NODE_PACKAGE}@${version}`,
+    );
   }
 
   run(command: string, ...args: string[]): Promise<string> {
@@ -93,16 +107,41 @@ class Project {
   }
 }
 
-describe("the packed product", { concurrency: true, timeout: 900_000 }, () => {
-  const tarballs = new TemporaryDirectory().path;
-  before(() => runProgram("npm", ["pack", "--pack-destination", tarballs], { directory: ROOT }));
+describe("the packed product", { concurrency: 2, timeout: 900_000 }, () => {
+  const projects = RUNTIMES.map((runtime) => ({ runtime, project: new Project() }));
+  before(async () => {
+    const tarball = await packTarball();
+    await Promise.all(projects.map(({ runtime, project }) => project.install(tarball, runtime.version)));
+  });
 
-  for (const version of VERSIONS)
-    describe(`on Node ${version}`, { concurrency: false }, () => {
-      const project = new Project();
-      before(() => project.install(join(tarballs, readdirSync(tarballs)[0]), version));
+  it("declares the oldest Node that the documentation names for the server", () => {
+    assert.equal(`${engines.node}.0`, `>=${SERVING[0]}`);
+  });
+
+  it("uses no built-in that a supported Node lacks, unless tools/package/older-node.mjs provides it", async () => {
+    const control = "packages/cli/src/init/testing/uses-newer-built-ins.ts";
+    const expected = [
+      "node:fs.globSync",
+      "Iterator.map",
+      "Set.union",
+      "Array.fromAsync",
+      "globalThis.WebSocket",
+    ];
+    assert.deepEqual(
+      await findUnsupportedUses(
+        projects.map(({ project }) => project.node),
+        [control],
+      ),
+      expected.map((name) => `${control} ${name}`),
+    );
+  });
+
+  for (const { runtime, project } of projects)
+    describe(`on Node ${runtime.version}`, { concurrency: false }, () => {
       after(() => project.close());
-      testFirstProject(project, version);
+      testEntryPoints(runtime, project.folder, project.node);
+      if (!runtime.serves) return;
+      testFirstProject(project, runtime.version);
       testServer(project);
     });
 });
@@ -111,13 +150,13 @@ function testFirstProject(project: Project, version: string): void {
   it("runs on the project's own Node", async (t) => {
     const running = /node\/([\d.]+)/.exec(await project.holdfast("version"))[1];
     t.diagnostic(`Node ${running}`);
-    assert.equal(`v${running}\n`, await project.run(`node_modules/${NODE_PACKAGE}/bin/node`, "--version"));
+    assert.equal(`v${running}\n`, await project.run(project.node, "--version"));
     if (/^\d/.test(version)) assert.ok(`${running}.`.startsWith(`${version}.`), running);
   });
 
   it("init writes a workflow that passes its test and runs under `dev`", async () => {
     await project.holdfast("init", "--no-install");
-    assert.match(await project.run("npm", "test", "--", "--test-reporter=tap"), /^# pass 1$/m);
+    assert.match(await project.run("npm", "test"), / pass 1$/m);
     await using dev = project.start("npm", "run", "--silent", "dev", "--", ...FREE_PORTS);
     const { ingressUrl } = await event(dev, "server");
     await event(dev, "ready");

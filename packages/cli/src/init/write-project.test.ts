@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { test } from "node:test";
 
 import { runHere } from "../testing/run-here.ts";
@@ -9,9 +9,12 @@ import { runHere } from "../testing/run-here.ts";
 function project(t, files = {}) {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-init-"));
   t.after(() => rmSync(directory, { recursive: true, force: true }));
-  for (const [path, text] of Object.entries(files)) writeFileSync(join(directory, path), text);
-  const init = async () => {
-    const { code, stdout, stderr } = await runHere(["init", "--no-install", "--json"], { directory });
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(directory, path)), { recursive: true });
+    writeFileSync(join(directory, path), typeof text === "string" ? text : JSON.stringify(text));
+  }
+  const init = async (path = ".") => {
+    const { code, stdout, stderr } = await runHere(["init", path, "--no-install", "--json"], { directory });
     return code === 0 ? JSON.parse(stdout) : { code, ...JSON.parse(stderr) };
   };
   return { init, read: (path) => readFileSync(join(directory, path), "utf8") };
@@ -37,10 +40,7 @@ test("an empty directory gets a project, and a second run changes nothing", asyn
 test("scripts of other tools are kept, and `init` does not suggest running them", async (t) => {
   const scripts = { dev: "nodemon index.js", test: "jest" };
   const { init } = project(t, { "package.json": JSON.stringify({ type: "module", scripts }) });
-  const commands = {
-    dev: "npx holdfast dev src/services.ts",
-    test: 'npx -c "node --test src/services.test.ts"',
-  };
+  const commands = { dev: "npm run dev:holdfast", test: "npm run test:holdfast" };
   assert.deepEqual((await init()).commands, commands);
   assert.deepEqual((await init()).commands, commands);
 });
@@ -57,14 +57,14 @@ test("a CommonJS project keeps its module type, its scripts and its formatting",
   const { init, read } = project(t, { "package.json": text, ".gitignore": "/node_modules\r\ndist" });
   const { services, commands } = await init();
   assert.equal(services, "src/services.mts");
-  assert.deepEqual(commands, { dev: "npx holdfast dev src/services.mts", test: "npm test" });
+  assert.deepEqual(commands, { dev: "npm run dev:holdfast", test: "npm test" });
   const written = read("package.json");
   assert.match(written, /^\uFEFF\{\r\n\t"name": "shop",\r\n/);
   assert.deepEqual(JSON.parse(written.slice(1)), {
     name: "shop",
-    scripts: { dev: "vite", test: "node --test" },
+    scripts: { dev: "vite", test: "node --test", "dev:holdfast": "holdfast dev src/services.mts" },
   });
-  assert.equal(read(".gitignore"), "/node_modules\r\ndist\n.holdfast/\nholdfast-data/\n");
+  assert.equal(read(".gitignore"), "/node_modules\r\ndist\r\n.holdfast/\r\nholdfast-data/\r\n");
   assert.match(read("src/services.test.mts"), /from "\.\/services\.mts"/);
 });
 
@@ -74,4 +74,78 @@ test("an invalid package.json is reported, and nothing is written", async (t) =>
   assert.deepEqual([code, error], [1, "manifest-unreadable"]);
   assert.match(message, /package\.json cannot be read: /);
   assert.throws(() => read("src/services.ts"));
+});
+
+test("the commands use the package manager of the project or its workspace", async (t) => {
+  for (const [files, expected, path] of [
+    [{ "package.json": { packageManager: "yarn@4.0.0" }, "package-lock.json": "" }, "yarn test"],
+    [{ "package.json": { devEngines: { packageManager: { name: "pnpm" } } } }, "pnpm test"],
+    [{ "bun.lock": "" }, "bun run test"],
+    [{ "pnpm-workspace.yaml": "" }, "pnpm test", "apps/api"],
+    [{ "package.json": { workspaces: ["api"] }, "yarn.lock": "" }, "yarn test", "api"],
+    [{ "yarn.lock": "" }, "npm test", "unrelated"],
+  ])
+    assert.equal((await project(t, files).init(path)).commands.test, expected);
+});
+
+const tsconfig = (compilerOptions) => ({ "tsconfig.json": { compilerOptions } });
+const runner = (script, type?) => ({ "package.json": { type, scripts: { test: script } } });
+
+/** Each case has a project's files, the two expected sample files, and the specifier that the test imports. */
+const LAYOUTS = {
+  "CommonJS without a package.json": [
+    { "index.js": "" },
+    "src/services.mjs src/services.test.mjs ./services.mjs",
+  ],
+  "a module named services": [
+    { ...runner("vitest", "module"), ...tsconfig({ module: "nodenext" }), "src/services/index.ts": "" },
+    "src/workflows.ts src/workflows.test.ts ./workflows.js",
+  ],
+  "an inherited rootDir": [
+    {
+      "tsconfig.json": '{ "extends": "./base", /* comment */ }',
+      "base.json": { compilerOptions: { rootDir: "lib" } },
+    },
+    "lib/services.ts lib/services.test.mjs ./services.ts",
+  ],
+  "an implicit rootDir": [
+    { ...tsconfig({}), "server/main.ts": "" },
+    "server/services.ts server/services.test.mjs ./services.ts",
+  ],
+  "a compiler that cannot import ES modules from CommonJS": [
+    { ...tsconfig({ module: "node16" }), "src/main.ts": "" },
+    "src/services.mts src/services.test.mjs ./services.mts",
+  ],
+  "Jest with a test directory, and Playwright": [
+    {
+      ...runner("jest"),
+      ...tsconfig({}),
+      "e2e/a.test.ts": 'import { test } from "@playwright/test";',
+      "test/a.spec.ts": "",
+    },
+    "src/services.ts test/services.spec.ts ../src/services",
+  ],
+  "Jest without TypeScript tests": [
+    { ...runner("jest"), ...tsconfig({}), "src/main.ts": "", "test/a.test.js": "" },
+    "src/services.ts src/services.check.mjs ./services.ts",
+  ],
+  "another runner": [
+    { ...runner("ava", "module"), "index.js": "" },
+    "src/services.js src/services.check.js ./services.js",
+  ],
+};
+
+for (const [name, [files, expected]] of Object.entries(LAYOUTS))
+  test(`the sample follows a project with ${name}`, async (t) => {
+    const { init, read } = project(t, files);
+    const [services, sampleTest, specifier] = expected.split(" ");
+    const result = await init();
+    assert.deepEqual(result.written, ["package.json", ".gitignore", services, sampleTest]);
+    assert.ok(read(sampleTest).includes(`"${specifier}"`), read(sampleTest));
+    assert.deepEqual(await init(), { ...result, written: [] });
+  });
+
+test("the user's own services get no sample test", async (t) => {
+  const { init } = project(t, { "src/services.ts": "import { service } from 'holdfast';" });
+  assert.deepEqual((await init()).written, ["package.json", ".gitignore"]);
 });

@@ -1,68 +1,64 @@
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
 import { CliError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
-import { ownScripts, readManifest, writeManifest } from "./manifest.ts";
-import { IGNORED, sourceFiles } from "./project-files.ts";
+import type { ProjectInfo } from "./inspect-project.ts";
+import { formatManifest } from "./manifest.ts";
+import type { Sample } from "./plan-sample.ts";
+import { readText } from "./project-directory.ts";
+import { IGNORED, servicesSource, testSource, TSCONFIG } from "./project-files.ts";
 
-export type Project = {
+export type WrittenProject = {
   /** The project-relative paths of the files that were created or changed. */
   readonly written: readonly string[];
-  /** The file that exports the services. */
-  readonly services: string;
-  /** Commands that run the services and their test. */
-  readonly commands: { readonly dev: string; readonly test: string };
+  /** The names of the scripts that run the services and their test. */
+  readonly scripts: { readonly dev: string; readonly test: string };
 };
 
-/** Adds the missing files and settings to a project directory. Nothing is replaced, so it is safe to call this again. */
-export function writeProject(directory: string): Project {
-  const manifestFile = join(directory, "package.json");
-  const manifestText = read(manifestFile);
-  const manifest = readManifest(manifestText, manifestFile);
-  // Node loads .ts files according to the package's `type`, but always loads .mts files as ES modules.
-  const extension = manifest.type === "module" ? "ts" : "mts";
-  const services = `src/services.${extension}`;
-  const files = {
-    "package.json": writeManifest(
-      manifest,
-      { dev: `holdfast dev ${services}`, test: "node --test" },
-      manifestText,
-    ),
-    ".gitignore": withLines(read(join(directory, ".gitignore")) ?? "", IGNORED),
+/** Adds the missing files and scripts to a project. Nothing is replaced, so it is safe to call this again. */
+export function writeProject(project: ProjectInfo, sample: Sample): WrittenProject {
+  const { directory, manifest } = project;
+  const exists = (path: string): boolean => existsSync(join(directory, path));
+  const added: Record<string, string> = {};
+  const addScript = (name: string, script: string): string => {
+    const key = (project.scripts[name] ?? script) === script ? name : `${name}:holdfast`;
+    if (project.scripts[key] === undefined) added[key] = script;
+    return key;
   };
-  const written: string[] = [];
-  for (const [path, text] of [...Object.entries(files), ...newFiles(directory, sourceFiles(extension))]) {
-    if (write(join(directory, path), text)) written.push(path);
-  }
-  const { dev = "holdfast dev", test = "node --test" } = ownScripts(manifest);
-  // The project may already have scripts with these names that do something else.
-  const commands = {
-    dev: dev.includes("holdfast dev") ? "npm run dev" : `npx holdfast dev ${services}`,
-    // With -c, npx finds the project's own Node if there is one, and otherwise the machine's.
-    test: test.includes("node --test") ? "npm test" : `npx -c "node --test src/services.test.${extension}"`,
-  };
-  return { written, services, commands };
-}
+  // The sample test would fail with services that the user has written.
+  const isFirstRun = !exists(sample.services);
+  const hasDev = project.scripts["dev"]?.includes("holdfast dev") === true;
+  const dev = hasDev ? "dev" : addScript("dev", `holdfast dev ${sample.services}`);
+  const hasTest = isFirstRun || exists(sample.test.path);
+  const test = addScript("test", hasTest ? sample.test.script : (project.scripts["test"] ?? "node --test"));
 
-function newFiles(directory: string, files: Readonly<Record<string, string>>): [string, string][] {
-  return Object.entries(files).filter(([path]) => !existsSync(join(directory, path)));
+  const files = new Map<string, string>();
+  if (Object.keys(added).length > 0) {
+    const updated = { ...manifest, scripts: { ...manifest.scripts, ...added } };
+    files.set("package.json", formatManifest(updated, readText(join(directory, "package.json"))));
+  }
+  files.set(".gitignore", withLines(readText(join(directory, ".gitignore")) ?? "", IGNORED));
+  if (isFirstRun) files.set(sample.services, servicesSource(sample));
+  if (isFirstRun && !exists(sample.test.path)) files.set(sample.test.path, testSource(sample));
+  if (project.isEmpty) files.set("tsconfig.json", TSCONFIG);
+
+  const written: string[] = [];
+  for (const [path, text] of files) if (write(join(directory, path), text)) written.push(path);
+  return { written, scripts: { dev, test } };
 }
 
 function withLines(text: string, lines: readonly string[]): string {
-  const known = new Set(text.split(/\r?\n/).map((line) => line.replaceAll(/^\/|\/$/g, "")));
+  const known = new Set(text.split("\n").map((line) => line.trim().replaceAll(/^\/|\/$/g, "")));
   const missing = lines.filter((line) => !known.has(line.replace(/\/$/, "")));
-  const separator = text === "" || text.endsWith("\n") ? "" : "\n";
-  return missing.length === 0 ? text : `${text}${separator}${missing.join("\n")}\n`;
-}
-
-function read(file: string): string | undefined {
-  return existsSync(file) ? readFileSync(file, "utf8") : undefined;
+  const newline = text.includes("\r\n") ? "\r\n" : "\n";
+  const separator = text === "" || text.endsWith("\n") ? "" : newline;
+  return missing.length === 0 ? text : text + separator + missing.join(newline) + newline;
 }
 
 /** Writes the file unless it already has these contents. Returns true if it was written. */
 function write(file: string, text: string): boolean {
-  if (read(file) === text) return false;
+  if (readText(file) === text) return false;
   try {
     mkdirSync(dirname(file), { recursive: true });
     writeFileSync(file, text);

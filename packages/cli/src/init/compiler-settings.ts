@@ -1,0 +1,66 @@
+/** Reads the tsconfig settings that decide whether a new file compiles. */
+import { existsSync } from "node:fs";
+import { dirname, join, relative, sep } from "node:path";
+
+import type TypeScript from "typescript";
+
+import { typescript } from "../loader/typescript.ts";
+
+export type CompilerSettings = {
+  /** The project-relative directory for new sources. A file elsewhere could violate `rootDir` or move the build output. */
+  readonly sourceDirectory: string;
+  readonly allowsTsImports: boolean;
+  /** True if an ES module must import other files with their extension. */
+  readonly followsNode: boolean;
+  /** True if a .ts file can import Holdfast in a package without `"type": "module"`. */
+  readonly importsFromCommonJs: boolean;
+  readonly checksLibraries: boolean;
+  readonly types: readonly string[] | undefined;
+};
+
+/** Follows `extends` and `references`. Errors in a tsconfig are left to the project's own compiler. */
+export function readCompilerSettings(tsconfig: string, directory: string): CompilerSettings {
+  const ts = typescript();
+  const local = (path: string): string => relative(directory, path).replaceAll(sep, "/");
+  const filesOf = ({ fileNames }: TypeScript.ParsedCommandLine): readonly string[] =>
+    fileNames.map(local).filter((path) => !path.startsWith("..") && !path.endsWith(".d.ts"));
+  const root = parse(tsconfig);
+  const references = (root.projectReferences ?? [])
+    .map((reference) => ts.resolveProjectReferencePath(reference))
+    .filter((path) => existsSync(path) && local(dirname(path)) === "");
+  const configs = [root, ...references.map(parse)];
+  const config = configs.find((each) => filesOf(each).some((path) => path.startsWith("src/"))) ?? root;
+
+  const { module = ts.ModuleKind.CommonJS, rootDir, ...options } = config.options;
+  const followsNode = module >= ts.ModuleKind.Node16 && module <= ts.ModuleKind.NodeNext;
+  const emitsRequire = followsNode || module === ts.ModuleKind.CommonJS;
+  const [first, ...others] = new Set(filesOf(config).map((path) => /^[^/]+(?=\/)/.exec(path)?.[0]));
+  const candidates = [
+    rootDir === undefined ? undefined : local(rootDir),
+    others.length === 0 ? first : undefined,
+  ];
+  return {
+    sourceDirectory:
+      candidates.find(
+        (path) =>
+          path !== undefined &&
+          /^\w[\w./-]*$/.test(path) &&
+          !existsSync(join(directory, path, "package.json")),
+      ) ?? "src",
+    allowsTsImports:
+      options.allowImportingTsExtensions === true || options.rewriteRelativeImportExtensions === true,
+    followsNode,
+    importsFromCommonJs:
+      module !== ts.ModuleKind.Node16 &&
+      module !== ts.ModuleKind.Node18 &&
+      !(emitsRequire && options.verbatimModuleSyntax === true),
+    checksLibraries: options.skipLibCheck !== true,
+    types: options.types,
+  };
+}
+
+function parse(path: string): TypeScript.ParsedCommandLine {
+  const ts = typescript();
+  const source = ts.readJsonConfigFile(path, (file) => ts.sys.readFile(file));
+  return ts.parseJsonSourceFileConfigFileContent(source, ts.sys, dirname(path), undefined, path);
+}

@@ -1,0 +1,45 @@
+/** Collects the properties of an existing project that `init` must respect. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+
+import { readCompilerSettings, type CompilerSettings } from "./compiler-settings.ts";
+import { dependencyNames, ownScripts, readManifest, type Manifest } from "./manifest.ts";
+import { workspaceRoot } from "./package-commands.ts";
+import { listSources } from "./project-directory.ts";
+
+/** The keys that a package manager writes when it adds a package in an empty directory. */
+const DEPENDENCIES_ONLY = /^(private|packageManager|(dev)?[dD]ependencies)$/;
+
+export type ProjectInfo = {
+  readonly directory: string;
+  readonly manifest: Manifest;
+  readonly scripts: Readonly<Record<string, string>>;
+  /** The packages that the project or the root of its workspace depends on. */
+  readonly dependencies: ReadonlySet<string>;
+  readonly sources: readonly string[];
+  /** Undefined if the project has no tsconfig. */
+  readonly compiler: CompilerSettings | undefined;
+  /** True if the project has neither code nor a tsconfig, so that `init` can choose its settings. */
+  readonly isEmpty: boolean;
+};
+
+export function inspectProject(directory: string): ProjectInfo {
+  const manifest = readManifest(directory) ?? { private: true };
+  const root = workspaceRoot(directory) ?? directory;
+  const sources = listSources(directory);
+  const tsconfig = (sources.length === 0 ? [directory] : [directory, root])
+    .map((each) => join(each, "tsconfig.json"))
+    .find(existsSync);
+  const isEmpty = sources.length === 0 && tsconfig === undefined;
+  const canSetType =
+    sources.length === 0 && Object.keys(manifest).every((key) => DEPENDENCIES_ONLY.test(key));
+  return {
+    directory,
+    manifest: canSetType ? { type: "module", ...manifest } : manifest,
+    scripts: ownScripts(manifest),
+    dependencies: new Set([...dependencyNames(manifest), ...dependencyNames(readManifest(root))]),
+    sources,
+    compiler: tsconfig === undefined ? undefined : readCompilerSettings(tsconfig, directory),
+    isEmpty,
+  };
+}

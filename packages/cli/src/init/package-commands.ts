@@ -1,0 +1,75 @@
+/** Finds a project's package manager, and builds its commands. They contain no syntax that differs between shells. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+
+import { readManifest } from "./manifest.ts";
+import { ancestors, readText } from "./project-directory.ts";
+
+/** npm comes last, because an accidental `npm install` leaves its lock file in the projects of other managers. */
+const MANAGERS = {
+  pnpm: { files: ["pnpm-lock.yaml", "pnpm-workspace.yaml"], add: "add", flag: "--save-" },
+  bun: { files: ["bun.lock", "bun.lockb"], add: "add", flag: "--" },
+  yarn: { files: ["yarn.lock", ".yarnrc.yml"], add: "add", flag: "--" },
+  npm: { files: ["package-lock.json", "npm-shrinkwrap.json"], add: "install", flag: "--save-" },
+};
+type Name = keyof typeof MANAGERS;
+const NAMES = Object.keys(MANAGERS) as readonly Name[];
+
+export type PackageManager = {
+  readonly name: Name;
+  /** The options that the manager requires to add a package to the root of a workspace, if the project is one. */
+  readonly rootOptions: readonly string[];
+};
+
+/** The project and its workspace take precedence over `userAgent`, which identifies the manager that started the CLI. */
+export function findPackageManager(directory: string, userAgent = ""): PackageManager {
+  const name =
+    declaredIn(directory) ??
+    declaredIn(workspaceRoot(directory) ?? directory) ??
+    NAMES.find((each) => userAgent.startsWith(`${each}/`)) ??
+    "npm";
+  if (!isWorkspaceRoot(directory)) return { name, rootOptions: [] };
+  if (name === "pnpm" && existsSync(join(directory, "pnpm-workspace.yaml")))
+    return { name, rootOptions: ["--workspace-root"] };
+  const isYarn1 =
+    name === "yarn" && readText(join(directory, "yarn.lock"))?.includes("yarn lockfile v1") === true;
+  return { name, rootOptions: isYarn1 ? ["-W"] : [] };
+}
+
+export function workspaceRoot(directory: string): string | undefined {
+  return ancestors(directory).find(isWorkspaceRoot);
+}
+
+export function addCommand(
+  { name, rootOptions }: PackageManager,
+  packages: readonly string[],
+  kind?: "dev" | "optional",
+): string {
+  const { add, flag } = MANAGERS[name];
+  return [name, add, ...(kind === undefined ? [] : [flag + kind]), ...rootOptions, ...packages].join(" ");
+}
+
+export function runCommand({ name }: PackageManager, script: string): string {
+  // `bun test` starts Bun's own test runner instead of the script.
+  return script === "test" && name !== "bun" ? `${name} test` : `${name} run ${script}`;
+}
+
+function isWorkspaceRoot(directory: string): boolean {
+  return (
+    existsSync(join(directory, "pnpm-workspace.yaml")) ||
+    readManifest(directory)?.["workspaces"] !== undefined
+  );
+}
+
+function declaredIn(directory: string): Name | undefined {
+  const { packageManager, devEngines } = (readManifest(directory) ?? {}) as {
+    packageManager?: string;
+    devEngines?: { packageManager?: { name?: string } | { name?: string }[] };
+  };
+  const engine = [devEngines?.packageManager].flat()[0]?.name;
+  return (
+    NAMES.find((name) => String(packageManager).startsWith(`${name}@`)) ??
+    NAMES.find((name) => name === engine) ??
+    NAMES.find((name) => MANAGERS[name].files.some((file) => existsSync(join(directory, file))))
+  );
+}
