@@ -8,7 +8,7 @@ import { drainBacklog, probeDeployment } from "../rules/backlog-drain.ts";
 import { continueDeadlockSearches } from "../rules/deadlock-slices.ts";
 import { deliverPending } from "../rules/deliveries.ts";
 import { continueStarts, startBatch } from "../rules/event-starts.ts";
-import { expireEvent } from "../rules/event-topics.ts";
+import { expireEvent, startEventRetention } from "../rules/event-topics.ts";
 import { deliverDue } from "../rules/event-waits.ts";
 import type { Fold } from "../rules/fold.ts";
 import { completeOperation } from "../rules/journal.ts";
@@ -55,7 +55,9 @@ export function fireTimers(fold: Fold, keys: readonly string[]): void {
       continue;
     }
     fold.tables.timers.delete(key);
-    fireTimer(fold, key, timer);
+    // See `timerDue`. The other retention timers check for themselves what has expired.
+    if (timer.kind === "event" && key.includes("NaN")) startEventRetention(fold, timer.id);
+    else fireTimer(fold, key, timer);
   }
 }
 

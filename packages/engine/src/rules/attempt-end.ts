@@ -3,7 +3,7 @@ import { ErrorBehavior } from "@holdfast/protocol";
 
 import { assert } from "../assert.ts";
 import { hashText } from "../hash.ts";
-import { isSixthEdition } from "../limits.ts";
+import { isSixthEdition, defaultFoldSettings } from "../limits.ts";
 import type { AwaitingSet, Invocation, InvocationEvent } from "../rows.ts";
 import { joinBacklog } from "./backlog.ts";
 import { releaseCancel } from "./cancel-signal.ts";
@@ -173,7 +173,9 @@ function retryDelay(row: Invocation, failure: AttemptFailure, policy: Backoff): 
   if (failure.retryDelayMs >= 0) return { baseMs: failure.retryDelayMs, spreadMs: failure.retryDelayMs };
   const failures = failure.counted ? row.retryCount : row.lostAttempts;
   const capMs = failure.counted ? policy.maxIntervalMs : Math.min(policy.maxIntervalMs, LOST_RETRY_MS_MAX);
-  const baseMs = Math.min(policy.initialIntervalMs * power(policy.factor, failures - 1), capMs);
+  const policyMs = Math.min(policy.initialIntervalMs * power(policy.factor, failures - 1), capMs);
+  // The log of an earlier release can contain an incomplete policy. See `timeAfter`.
+  const baseMs = Number.isNaN(policyMs) ? defaultFoldSettings.retryPolicy.initialIntervalMs : policyMs;
   // Use a hash for the jitter, because the state machine must not use random numbers.
   const spread = (hashText(`${row.id}/${row.attempt}`) % 1000) / 1000;
   return { baseMs, spreadMs: Math.ceil(baseMs * (1 + JITTER_SHARE * spread)) };

@@ -157,7 +157,7 @@ function retain(fold: Fold, row: Invocation): void {
     return;
   }
   row.keptUntil = timeAfter(fold, keptMs);
-  row.nextRemovalAt = timeAfter(fold, Math.min(keptMs, journalMs));
+  row.nextRemovalAt = Math.min(row.keptUntil, timeAfter(fold, Math.min(keptMs, journalMs)));
   if (journalMs === 0) {
     removeJournal(fold, row.id);
     row.nextRemovalAt = row.keptUntil;

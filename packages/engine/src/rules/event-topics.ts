@@ -37,8 +37,12 @@ export function storeEvent(fold: Fold, event: NewEvent, given?: number): EventRo
   tables.events.events.insert(eventKey(topic, topic.next), row, true);
   topic.next += 1;
   if (event.id !== undefined) tables.events.ids.insert(eventIdKey(event, event.id), position);
-  expireAfter(fold, key, tables.settings.eventRetentionMs ?? defaultFoldSettings.eventRetentionMs);
+  startEventRetention(fold, key);
   return row;
+}
+
+export function startEventRetention(fold: Fold, topic: string): void {
+  expireAfter(fold, topic, fold.tables.settings.eventRetentionMs ?? defaultFoldSettings.eventRetentionMs);
 }
 
 export function eventAt(tables: Tables, topic: Readonly<TopicRow>, offset: number): Readonly<EventRow> {

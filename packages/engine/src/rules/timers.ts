@@ -1,4 +1,6 @@
 /** Timers: rows that lead to a `timers-fired` record when they are due. */
+import { DAY, parseStoredDuration } from "@holdfast/protocol";
+
 import type { Invocation, TimerRow } from "../rows.ts";
 import { timerKey } from "../tables/tables.ts";
 import { setExtras, type Fold } from "./fold.ts";
@@ -6,9 +8,15 @@ import { setExtras, type Fold } from "./fold.ts";
 /** The latest possible due time, in epoch milliseconds. It is the largest value that sorts correctly in a timer key. */
 export const TIMER_DUE_MAX = Number.MAX_SAFE_INTEGER;
 
-/** Returns the time of the current record plus `ms`, clamped to what a row can store. */
+/**
+ * Returns the time of the current record plus `ms`, clamped to what a row can store.
+ *
+ * Earlier releases logged the settings of embedded engines without validation, so during a replay a retention can be absent
+ * or a string such as "7d". Those releases computed NaN, which never became due, so no later record depends on the result.
+ */
 export function timeAfter(fold: Fold, ms: number): number {
-  return Math.min(Math.ceil(fold.at + ms), TIMER_DUE_MAX);
+  const time = Math.min(Math.ceil(fold.at + ms), TIMER_DUE_MAX);
+  return Number.isNaN(time) ? timeAfter(fold, parseStoredDuration(String(ms)) ?? DAY) : time;
 }
 
 /** Sets a timer and returns its key. */

@@ -156,8 +156,9 @@ export function timerKey(due: number, seq: number): string {
   return `${String(due).padStart(16, "0")}-${String(seq).padStart(15, "0")}`;
 }
 
+/** An earlier release could store a retention timer with the time NaN. It is due at 0, so that it does not block all others. */
 export function timerDue(key: string): number {
-  return Number(key.slice(0, 16));
+  return Number(key.slice(0, 16)) || 0;
 }
 
 export class Tables {
