@@ -419,6 +419,7 @@ export {
   isUnlimited,
   rateText,
   readRuleLimits,
+  normalizeRule,
   ruleOptionsOf,
   ruleText,
   type LimitRuleOptions,
@@ -505,3 +506,23 @@ export {
   type StartedHandler,
 } from "./event-api.ts";
 export * from "./admin-exports.ts";
+export {
+  CANCEL_STREAM_OPTIONS,
+  durationOption,
+  EVENT_OPTIONS,
+  FLOW_OPTIONS,
+  flowOption,
+  identifierOption,
+  READ_STREAM_OPTIONS,
+  STREAM_TOKEN_OPTIONS,
+} from "./client-options.ts";
+export {
+  expectedNumber,
+  formatInvalid,
+  limitOption,
+  readNumber,
+  UNLIMITED,
+  type NumberRule,
+} from "./number-option.ts";
+export { requestJson } from "./request-json.ts";
+export { isFirstWarning, warnOfUnknownOptions, type OptionNames, type Warn } from "./unknown-options.ts";

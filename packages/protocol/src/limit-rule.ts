@@ -51,6 +51,22 @@ const BURST_MS = 100;
 
 type Given = { readonly [Name in keyof LimitRuleOptions]?: unknown };
 
+/** Converts a program's rule to the form that JSON can carry: `null` is absent, and `Infinity` is no limit. */
+export function normalizeRule<Rule extends LimitRuleOptions>(rule: Rule): Rule {
+  const entries = Object.entries<unknown>(rule).filter(
+    ([name, value]) => value !== null && !(value === Infinity && UNLIMITED_IF_ABSENT.includes(name)),
+  );
+  const normal = Object.fromEntries(entries) as Rule;
+  if (rule.concurrency !== Infinity) return normal;
+  // A rule with other settings would inherit the concurrency limit of a less specific rule.
+  const limits = readRuleLimits(HANDLER_RULE, normal);
+  return typeof limits === "string" || isUnlimited(limits)
+    ? normal
+    : { ...normal, concurrency: CONCURRENCY_MAX };
+}
+
+const UNLIMITED_IF_ABSENT = ["concurrency", "expireAfter", "debounceMax"];
+
 /** Validates a rule's settings. Returns the stored form, or an error message. */
 export function readRuleLimits(pattern: string, given: Given): RuleLimits | string {
   const { concurrency, weight } = given;

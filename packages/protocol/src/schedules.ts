@@ -76,7 +76,10 @@ export function declaredScheduleName(service: string, handler: string, name: str
 }
 
 /** Prepares options for `JSON.stringify`, which serializes the dates. The input is encoded like the input of any call. */
-export function scheduleJson<Options extends { readonly input?: unknown }>(options: Options): Options {
+export function scheduleJson<Options extends { readonly input?: unknown; readonly end?: unknown }>(
+  raw: Options,
+): Options {
+  const options = raw.end === Infinity ? { ...raw, end: null } : raw;
   if (options.input === undefined) return options;
   return {
     ...options,

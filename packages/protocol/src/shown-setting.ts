@@ -1,4 +1,5 @@
 import { formatDuration } from "./duration.ts";
+import { UNLIMITED } from "./number-option.ts";
 
 const KIB = 1024;
 const SIZES = [
@@ -12,6 +13,7 @@ const SIZES = [
  * older servers.
  */
 export function shownSetting(value: string, unit?: "bytes" | "ms" | "count"): string {
+  if (unit !== undefined && Number(value) === UNLIMITED) return "Infinity";
   if (unit === "ms") return formatDuration(Number(value));
   const bytes = unit === "bytes" ? Number(value) : 0;
   const size = bytes > 0 ? SIZES.find(([, each]) => bytes % each === 0) : undefined;

@@ -1,0 +1,85 @@
+/** The options that the HTTP client and the in-process client share. */
+import { HoldfastError } from "./errors.ts";
+import type { EventToSend } from "./event-api.ts";
+import { flowOf } from "./flow-control.ts";
+import type { FlowControl } from "./message.ts";
+import type { QueueOptions } from "./queue-options.ts";
+import type { CancelStreamOptions, ReadStreamOptions, StreamTokenOptions } from "./stream-api.ts";
+import type { OptionNames } from "./unknown-options.ts";
+
+export const FLOW_OPTIONS: OptionNames<FlowControl & QueueOptions> = {
+  scope: true,
+  limitKey: true,
+  priority: true,
+  expireAfter: true,
+  debounce: true,
+  debounceMax: true,
+  singleton: true,
+  group: true,
+};
+
+export const EVENT_OPTIONS: OptionNames<EventToSend> = {
+  event: true,
+  payload: true,
+  id: true,
+  idempotencyKey: true,
+  key: true,
+  scope: true,
+  codec: true,
+};
+
+export const CANCEL_STREAM_OPTIONS: OptionNames<CancelStreamOptions> = {
+  scope: true,
+  invocationId: true,
+  token: true,
+};
+
+export const READ_STREAM_OPTIONS: OptionNames<ReadStreamOptions> = {
+  ...CANCEL_STREAM_OPTIONS,
+  after: true,
+  from: true,
+  signal: true,
+  codec: true,
+};
+
+export const STREAM_TOKEN_OPTIONS: OptionNames<StreamTokenOptions> = {
+  scope: true,
+  expiresIn: true,
+  cancel: true,
+  invocationId: true,
+};
+
+/** Reads the scope and the limit key from a caller's options. `null` counts as absent. */
+export function flowOption(options: FlowControl | null | undefined): FlowControl {
+  return flowOf({
+    scope: identifierOption(options?.scope, "scope"),
+    limitKey: identifierOption(options?.limitKey, "limitKey"),
+  });
+}
+
+/**
+ * Converts an identifier to a string. Numbers and objects such as database IDs are accepted. A value whose string does not
+ * identify it, such as NaN or a promise, is rejected, because unrelated calls would share that string.
+ */
+export function identifierOption(
+  raw: unknown,
+  name: "scope" | "limitKey" | "idempotencyKey",
+): string | undefined {
+  if (raw === undefined || raw === null) return undefined;
+  if (typeof raw === "string") return raw;
+  const value: { toString?: () => string } = raw;
+  const isIdentifier =
+    typeof raw === "number"
+      ? Number.isFinite(raw)
+      : typeof raw !== "function" && value.toString !== Object.prototype.toString;
+  if (isIdentifier && typeof value.toString === "function") return value.toString();
+  const found = typeof raw === "number" ? raw : `a value of type ${typeof raw}`;
+  const code = name === "idempotencyKey" ? "request-invalid" : "scope-invalid";
+  throw new HoldfastError(code, { reason: `${name} must be a string, but got ${found}` });
+}
+
+/** Converts a duration to the string that the server validates. A number means milliseconds, as it does in a handler. */
+export function durationOption(raw: string | number | null | undefined): string | undefined {
+  if (raw === undefined || raw === null) return undefined;
+  return typeof raw === "number" && Number.isFinite(raw) ? `${Math.ceil(raw)}ms` : String(raw);
+}

@@ -1,0 +1,87 @@
+/** Reports misspelled options. They cause a warning and not an error, because a program may pass an object with extra fields. */
+import { closestName } from "./errors.ts";
+import { capitalized } from "./shown-text.ts";
+
+type Names = { readonly [name: string]: true | Names };
+
+/** Every option of a type, so that the compiler keeps the list complete. A nested list describes a nested object. */
+export type OptionNames<Options> = { readonly [Name in keyof Options]-?: true | Names };
+
+export type Warn = (message: string) => void;
+
+/** Option names can come from data, so the number of warnings for one recipient is bounded. */
+const WARNINGS_MAX = 1_000;
+const NAME_LENGTH_MAX = 100;
+
+const reported = new WeakMap<object, Set<string>>();
+
+/** Returns true the first time that a recipient is to be warned about a subject. */
+export function isFirstWarning(recipient: object, subject: string): boolean {
+  const subjects = reported.get(recipient) ?? new Set();
+  if (subjects.has(subject) || subjects.size >= WARNINGS_MAX) return false;
+  reported.set(recipient, subjects.add(subject));
+  return true;
+}
+
+/**
+ * Warns once about each option that is not in `names`. A known option costs one lookup.
+ *
+ * @param where The function that received the options.
+ * @param recipient Identifies the destination of the warnings, if `warn` is a new function in every call.
+ */
+export function warnOfUnknownOptions(
+  options: unknown,
+  names: Names,
+  where: string,
+  warn: Warn = warnOnConsole,
+  recipient: object = warn,
+): void {
+  const visit = (object: unknown, known: Names, prefix: string): void => {
+    if (typeof object !== "object" || object === null || Symbol.iterator in object) return;
+    for (const name of Object.keys(object)) {
+      const nested = known[name];
+      if (nested === true) continue;
+      if (nested !== undefined) visit(Reflect.get(object, name), nested, `${prefix}${name}.`);
+      else {
+        const short = name.slice(0, NAME_LENGTH_MAX);
+        const subject = `${where}: ignoring the unknown option ${JSON.stringify(prefix + short)}.`;
+        if (isFirstWarning(recipient, subject)) warn(`${subject} ${advice(short, known, prefix, names)}`);
+      }
+    }
+  };
+  visit(options, names, "");
+}
+
+/** Suggests the option that `name` misspells, misplaces, extends or abbreviates, in that order. */
+function advice(name: string, siblings: Names, prefix: string, root: Names): string {
+  const known = Object.keys(siblings);
+  const lower = name.toLowerCase();
+  const overlapping = known.filter(
+    (each) =>
+      lower.startsWith(each.toLowerCase()) ||
+      name.endsWith(capitalized(each)) ||
+      each.toLowerCase().includes(lower),
+  );
+  const sibling = (found: string | undefined): string | undefined => found && prefix + found;
+  const nearest =
+    sibling(closestName(name, known)) ??
+    pathTo(name, root) ??
+    sibling(closestName(name, overlapping, NAME_LENGTH_MAX) ?? closestName(name, known, name.length >> 1));
+  return nearest === undefined ? `Valid options: ${known.join(", ")}.` : `Did you mean "${nearest}"?`;
+}
+
+function pathTo(name: string, names: Names): string | undefined {
+  if (Object.hasOwn(names, name)) return name;
+  for (const [outer, nested] of Object.entries(names)) {
+    const path = nested === true ? undefined : pathTo(name, nested);
+    if (path !== undefined) return `${outer}.${path}`;
+  }
+  return undefined;
+}
+
+/** Declared here and not as a global, so that no other module of this package can write to the console. */
+declare const console: { warn(message: string): void };
+
+function warnOnConsole(message: string): void {
+  console.warn(`holdfast: ${message}`);
+}
