@@ -33,6 +33,8 @@ function recognize(db: object): Driver {
       "got a single connection, which cannot keep the transactions of concurrent invocations separate",
     );
   if (has("exec", "prepare") && "isTransaction" in db) return sqlite(db as SqliteDatabase);
+  if (has("exec", "prepare", "createSession"))
+    throw notADatabase("got a DatabaseSync of an old Node version. Use Node 22.16 or later");
   throw notADatabase("got an unsupported object. See docs/guides/transactions.md for query builder adapters");
 }
 
