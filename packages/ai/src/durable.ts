@@ -3,6 +3,7 @@
  *
  * The AI SDK receives a response only after it is recorded, so the first run and every replay give it the same input.
  */
+import { warnOfUnknownOptions } from "@holdfast/protocol";
 import {
   CancelledError,
   NestedOperationError,
@@ -86,6 +87,7 @@ const steps = new WeakMap<object, StepContext>();
  * @example const { text } = await durable(ctx).generateText({ model, tools, prompt });
  */
 export function durable(ctx: Context, options: DurableOptions = {}): DurableAi {
+  warnOfUnknownOptions(options, { stream: true, modelStep: true, toolSteps: true }, "durable");
   const { stream: name } = options;
   const execution: Observer["execution"] = (step) => (part) => {
     if (name !== undefined && part.type === "text-delta") step.stream(name).write(part.delta);

@@ -1,5 +1,5 @@
 /** Serves a chat to browsers, which therefore need no credentials for the ingress. */
-import type { HandlerRef, StreamEvent } from "@holdfast/protocol";
+import { limitOption, warnOfUnknownOptions, type HandlerRef, type StreamEvent } from "@holdfast/protocol";
 import { TerminalError } from "@holdfast/sdk";
 import type { UIMessage } from "ai";
 
@@ -43,7 +43,14 @@ const NO_STORE = { "cache-control": "no-store, no-transform" };
  * @example export const POST = chatRoute({ client, chat: support, authorize: (request, id) => ownsChat(request, id) });
  */
 export function chatRoute(options: ChatRouteOptions): (request: Request) => Promise<Response> {
-  const { authorize, bodyBytesMax = BODY_BYTES_MAX } = options;
+  warnOfUnknownOptions(
+    options,
+    { client: true, chat: true, authorize: true, bodyBytesMax: true },
+    "chatRoute",
+  );
+  const { authorize } = options;
+  const bodyBytesMax =
+    limitOption(options.bodyBytesMax, "chatRoute: bodyBytesMax", "bytes") ?? BODY_BYTES_MAX;
   if (typeof authorize !== "function") throw new TypeError("chatRoute requires an authorize function.");
   return async (request) => {
     try {

@@ -9,9 +9,11 @@ import {
 
 import { milliseconds } from "../definition/durations.ts";
 import { requireEvent } from "../definition/event.ts";
+import { EMIT_OPTIONS } from "../definition/option-names.ts";
 import { UsageError } from "../errors.ts";
 import type { Entry } from "../replay/commands.ts";
 import type { Operation } from "../replay/operations.ts";
+import { checkOptionNames } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
 import type { EmitOptions, WaitForOptions } from "../stream-types.ts";
 import { optionalText, textFrom } from "./arguments.ts";
@@ -27,6 +29,7 @@ export function emitEvent(
   entry: Entry,
 ): void {
   const { name, keyOf } = requireEvent(given, "ctx.emit");
+  checkOptionNames(session, options, EMIT_OPTIONS, "ctx.emit");
   const chosen = optionalText(options?.key, "The option key");
   const key =
     chosen ??

@@ -30,9 +30,11 @@ import type {
 } from "../context.ts";
 import type { DefinedHandler } from "../definition/definition.ts";
 import { waitMs } from "../definition/durations.ts";
+import { RUN_OPTIONS, CALL_OPTIONS, SEND_OPTIONS, WAIT_FOR_OPTIONS } from "../definition/option-names.ts";
 import { UsageError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import type { Operation, Reader } from "../replay/operations.ts";
+import { checkOptionNames } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
 import { inputOf, readWithoutValue, scopeOf } from "../replay/stored-values.ts";
 import type { StandardSchema } from "../standard-schema.ts";
@@ -204,6 +206,7 @@ export class HandlerContext implements Context {
     enter(this, "ctx.run");
     const stepName = optionalText(name, "The name passed to ctx.run", 'ctx.run("name", fn)') ?? "";
     if (typeof step !== "function") refuseStep(stepName, step);
+    checkOptionNames(this.#session, options, RUN_OPTIONS, "ctx.run");
     const given = withRecordedDurations(this.#session, options as RunOptions<unknown> | undefined);
     const known = given === undefined ? undefined : stepOptionsFrom(given);
     this.#session.environment.onStep?.(stepName, step);
@@ -233,6 +236,7 @@ export class HandlerContext implements Context {
     );
     const headers = headersFrom(options?.headers);
     const idempotencyKey = idempotencyKeyFrom(options?.idempotencyKey, "idempotencyKey");
+    checkOptionNames(session, options, CALL_OPTIONS, "ctx.call");
     const idId = session.nextCompletionId(this.call);
     const build = (completionId: number) =>
       ({
@@ -292,6 +296,7 @@ export class HandlerContext implements Context {
       `input of ${service}/${name}`,
       inputOf(address, address.flow),
     );
+    checkOptionNames(session, options, SEND_OPTIONS, "ctx.send");
     const start = this.#startAfter(options?.delay ?? undefined, "delay");
     const headers = headersFrom(options?.headers);
     const idempotencyKey = idempotencyKeyFrom(options?.id, "id");
@@ -400,6 +405,7 @@ export class HandlerContext implements Context {
     enter(this, "ctx.signal");
     const name = textFrom(given, "The name passed to ctx.signal");
     const place = { kind: "signal", invocationId: this.invocationId, name } as const;
+    checkOptionNames(this.#session, options, { schema: true, timeout: true }, "ctx.signal");
     const schema = options?.schema ?? undefined;
     const read =
       schema === undefined
@@ -419,6 +425,7 @@ export class HandlerContext implements Context {
     options?: WaitForOptions & { readonly timeout?: Duration },
   ): Promise<never> {
     const session = enter(this, "ctx.waitFor");
+    checkOptionNames(session, options, WAIT_FOR_OPTIONS, "ctx.waitFor");
     this.#eventWaits ??= new EventWaits(session, this.#checks());
     const operation = this.#eventWaits.wait(event, key, options, this.waitFor);
     return this.#waits.within(operation, options?.timeout, this.waitFor) as Promise<never>;

@@ -1,10 +1,12 @@
 /** Implements `ctx.state.list`. */
 import { decodeListRange, MessageType, type ListRange, type NotificationResult } from "@holdfast/protocol";
 
+import { LIST_READ_OPTIONS } from "../definition/option-names.ts";
 import { shown, UsageError } from "../errors.ts";
 import type { Entry } from "../replay/commands.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { CachedItem, type CachedRange } from "../replay/list-cache.ts";
+import { checkOptionNames } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
 import { readWithoutValue } from "../replay/stored-values.ts";
 import type { List, ListRead } from "../stream-types.ts";
@@ -34,6 +36,7 @@ export class StateList implements List {
 
   read(options?: ListRead): Promise<unknown[]> {
     this.#session.assertOutsideStep("list.read");
+    checkOptionNames(this.#session, options, LIST_READ_OPTIONS, "list.read");
     const { listCache } = this.#session.environment;
     const key = JSON.stringify(this.#place);
     // The engine omits the items of this range, so the read keeps it even if the cache drops it in the meantime.

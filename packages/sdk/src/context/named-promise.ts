@@ -12,6 +12,7 @@ import { isTerminalError, TerminalError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { AttemptOver, errorOf, failureOf } from "../replay/failure.ts";
 import { neverSettles, type Operation } from "../replay/operations.ts";
+import { checkOptionNames } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
 import type { CheckedPromise } from "./checked-waits.ts";
 import type { Waits } from "./waits.ts";
@@ -40,6 +41,7 @@ export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
   }
 
   get(options?: { readonly timeout?: Duration }): Promise<Wait<unknown>> {
+    checkOptionNames(this.#session, options, { timeout: true }, "ctx.promise().get");
     return this.#waits.settle(this.#wait(this.get), options?.timeout, this.get);
   }
 

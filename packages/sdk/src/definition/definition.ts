@@ -4,6 +4,8 @@ import {
   isReservedName,
   scheduleJson,
   SERVICE_NAME,
+  requestJson,
+  warnOfUnknownOptions,
   type AnyHandlerRef,
   type CertainSchemas,
   type DeclaredSchedule,
@@ -20,6 +22,7 @@ import { certainSchemaOf } from "./certain-schema.ts";
 import { subscriptionOf, type BatchOptions, type Subscription } from "./event.ts";
 import type { AnyHandler, AnySharedHandler, HandlerSchedule } from "./handler.ts";
 import { jsonSchemaOf } from "./json-schema.ts";
+import { HANDLER_OPTIONS } from "./option-names.ts";
 import { manifestOptions, type ExecutionOptions } from "./options.ts";
 import { isRaw } from "./raw.ts";
 import { requireSchema } from "./require-schema.ts";
@@ -107,6 +110,13 @@ export function defineHandler(
       `The tags option of ${what} must be a function, but is ${shown(tags)}. Example: tags: (input) => ({ customer: input.customer }).`,
     );
   }
+  if (place.kind === "run")
+    warnOfUnknownOptions(
+      spec,
+      { ...HANDLER_OPTIONS, key: true, promises: true, state: true },
+      `workflow "${service}"`,
+    );
+  else warnOfUnknownOptions(spec, HANDLER_OPTIONS, `handler ${what}`);
   checkWebhookOptions(spec, place.kind, what);
   const input = requireSchema(spec.input, `input of ${what}`);
   return {
@@ -253,7 +263,7 @@ function handlerManifest(handler: DefinedHandler, service: Definition): HandlerM
 function declaredSchedule(schedule: HandlerSchedule): DeclaredSchedule {
   if (typeof schedule !== "object")
     throw new TypeError(`schedule must be an object, e.g. { cron: "0 2 * * *" }, but is ${shown(schedule)}.`);
-  return JSON.parse(JSON.stringify(scheduleJson(schedule))) as DeclaredSchedule;
+  return JSON.parse(requestJson(scheduleJson(schedule))) as DeclaredSchedule;
 }
 
 function certainSchemas({ kind, input, promises = {} }: DefinedHandler): CertainSchemas | undefined {

@@ -3,6 +3,7 @@ import {
   BATCH_SIZE_MAX,
   EVENT_NAME,
   EVENT_NAME_RULE,
+  warnOfUnknownOptions,
   type BatchRule,
   type Duration,
   type EventRef,
@@ -53,6 +54,7 @@ export function event<Input = unknown, Value = Input>(
 ): EventDefinition<Input, Value> {
   if (typeof name !== "string" || !EVENT_NAME.test(name))
     throw new TypeError(`Invalid event name ${shown(name)}: ${EVENT_NAME_RULE}.`);
+  warnOfUnknownOptions(options, { schema: true, key: true }, `event "${name}"`);
   const { schema, key } = options;
   requireSchema(schema, `schema of the event "${name}"`);
   if (key !== undefined && typeof key !== "function")

@@ -70,7 +70,7 @@ export function manifestOptions(options: ExecutionOptions): HandlerOptions {
   const retryPolicy = retry === undefined ? undefined : manifestRetryPolicy(retry);
   return withoutUndefined({
     ...eachDuration(({ name }) => milliseconds(options[name], name)),
-    ...eachFlag((name) => options[name]),
+    ...eachFlag((name) => options[name] ?? undefined),
     retryPolicy,
     versioning: versioningOf(options.versioning ?? undefined),
   });
@@ -88,7 +88,7 @@ function manifestRetryPolicy(retry: AttemptRetryOptions): Partial<RetryPolicy> {
     factor: finite(factorOf(retry)),
     maxIntervalMs: intervalMs(retry.max, "retry.max"),
     maxAttempts: finite(attemptsOf(retry)),
-    onMaxAttempts: retry.whenExhausted,
+    onMaxAttempts: retry.whenExhausted ?? undefined,
   });
 }
 

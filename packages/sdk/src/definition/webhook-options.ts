@@ -74,6 +74,7 @@ export function webhookManifest(
     idempotencyHeader === undefined ? {} : { idempotencyHeader: idempotencyHeader.toLowerCase() };
   if (verify === undefined) return header;
   const retention = kind === "run" ? "workflowRetention" : "idempotencyRetention";
-  const kept = service[retention] === undefined ? { [`${retention}Ms`]: DELIVERY_RETENTION_MS } : {};
+  const kept =
+    (service[retention] ?? undefined) === undefined ? { [`${retention}Ms`]: DELIVERY_RETENTION_MS } : {};
   return { ...header, ...kept, verifies: true };
 }

@@ -15,14 +15,22 @@ import {
   MANIFEST_MEDIA_TYPE,
   MessageType,
   ProtocolError,
+  limitOption,
+  warnOfUnknownOptions,
   type EndpointManifest,
   type EngineMessage,
   type Servable,
   type StartMessage,
+  type OptionNames,
 } from "@holdfast/protocol";
 
 import { definitionsIn } from "../definition/definition.ts";
-import { systemEnvironment, type Environment, type SessionOptions } from "../replay/environment.ts";
+import {
+  systemEnvironment,
+  SESSION_OPTIONS,
+  type Environment,
+  type SessionOptions,
+} from "../replay/environment.ts";
 import { createTurns, systemDefer } from "../replay/turns.ts";
 import { endpointManifest } from "./manifest.ts";
 import { ProgramTable } from "./program-table.ts";
@@ -60,6 +68,15 @@ export interface FetchHandlerOptions extends SessionOptions {
   readonly identityAuthorities?: readonly string[];
 }
 
+const OPTIONS: OptionNames<FetchHandlerOptions> = {
+  ...SESSION_OPTIONS,
+  release: true,
+  basePath: true,
+  bodyBytesMax: true,
+  identityKeys: true,
+  identityAuthorities: true,
+};
+
 const LOOPBACK = /^(?:localhost|127\..*|\[::1\])$/;
 /** Matches the route at the end of a request path, so that the handler can be mounted under any prefix. */
 const PLACE = /\/(?:discover|health|invoke\/[^/]+\/[^/]+)$/;
@@ -77,6 +94,7 @@ export function fetchHandler(
   definitions: readonly Servable[],
   options: FetchHandlerOptions = {},
 ): (request: Request) => Promise<Response> {
+  warnOfUnknownOptions(options, OPTIONS, "fetchHandler");
   const endpoint = new FetchEndpoint(definitions, options);
   return (request) => endpoint.answer(request);
 }
@@ -96,7 +114,8 @@ class FetchEndpoint {
     this.#environment = systemEnvironment(options, { acknowledges: false });
     this.#manifest = withRelease(endpointManifest(defined, ["request-response"]), options.release);
     this.#basePath = options.basePath;
-    this.#bodyBytesMax = options.bodyBytesMax ?? FRAME_BODY_BYTES_MAX;
+    this.#bodyBytesMax =
+      limitOption(options.bodyBytesMax, "fetchHandler: bodyBytesMax", "bytes") ?? FRAME_BODY_BYTES_MAX;
     const { identityKeys, identityAuthorities } = options;
     this.#identity =
       identityKeys === undefined

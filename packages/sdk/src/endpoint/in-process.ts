@@ -1,15 +1,21 @@
 /** Serves handlers inside the server's own process. Messages are passed as objects, without encoding or sockets. */
-import type {
-  EndpointManifest,
-  EngineEnd,
-  HandlerEndpoint,
-  SdkEnd,
-  Servable,
-  StartMessage,
+import {
+  warnOfUnknownOptions,
+  type EndpointManifest,
+  type EngineEnd,
+  type HandlerEndpoint,
+  type SdkEnd,
+  type Servable,
+  type StartMessage,
 } from "@holdfast/protocol";
 
 import { definitionsIn } from "../definition/definition.ts";
-import { systemEnvironment, type Environment, type SessionOptions } from "../replay/environment.ts";
+import {
+  systemEnvironment,
+  SESSION_OPTIONS,
+  type Environment,
+  type SessionOptions,
+} from "../replay/environment.ts";
 import { Session } from "../replay/session.ts";
 import { endpointManifest } from "./manifest.ts";
 import { ProgramTable } from "./program-table.ts";
@@ -28,6 +34,7 @@ export function inProcessEndpoint(
   { release, ...options }: SessionOptions & { readonly release?: string | undefined } = {},
   overrides: Partial<Environment> = {},
 ): HandlerEndpoint {
+  warnOfUnknownOptions(options, { ...SESSION_OPTIONS, release: true }, "inProcessEndpoint");
   const defined = definitionsIn(definitions);
   const programs = new ProgramTable(defined);
   const environment = systemEnvironment(options, overrides);

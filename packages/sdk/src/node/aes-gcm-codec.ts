@@ -11,7 +11,7 @@
  */
 import { createCipheriv, createDecipheriv, createHmac, randomBytes } from "node:crypto";
 
-import { decodeValue, encodeValue } from "@holdfast/protocol";
+import { decodeValue, encodeValue, warnOfUnknownOptions } from "@holdfast/protocol";
 
 import { PauseError, UnencryptedValueError } from "../errors.ts";
 import type { AesGcmCodecOptions } from "../node-options.ts";
@@ -36,6 +36,7 @@ const KEY_ID = /^[A-Za-z0-9._-]{1,64}$/;
  * await serve({ services, codec: aesGcmCodec({ keys: { "2026-11": newKey, "2026-05": oldKey }, current: "2026-11" }) });
  */
 export function aesGcmCodec(options: AesGcmCodecOptions): ValueCodec {
+  warnOfUnknownOptions(options, { keys: true, current: true, acceptPlain: true }, "aesGcmCodec");
   return new AesGcmCodec(options);
 }
 

@@ -99,7 +99,7 @@ test("rejects an invalid limit at startup", async () => {
     for (const wrong of [Number.NaN, -1, 0, "many"]) {
       await assert.rejects(start({ [name]: wrong }), {
         name: "TypeError",
-        message: new RegExp(`${name} must be at least 1.* is ${wrong}`),
+        message: new RegExp(`${name} must be .*(at least|minimum) 1.* is "?${wrong}`),
       });
     }
   }

@@ -22,8 +22,11 @@ import {
   shownLine,
   SIGNATURE_HEADER,
   TERM_HEADER,
+  limitOption,
+  warnOfUnknownOptions,
   type Duration,
   type EndpointManifest,
+  type OptionNames,
 } from "@holdfast/protocol";
 
 import { definitionsIn } from "../definition/definition.ts";
@@ -34,7 +37,7 @@ import { ProgramTable } from "../endpoint/program-table.ts";
 import { manifestFor, withRelease } from "../endpoint/release.ts";
 import { untrusted } from "../endpoint/signature-rules.ts";
 import type { ServedEndpoint, ServeOptions } from "../node-options.ts";
-import { systemEnvironment } from "../replay/environment.ts";
+import { systemEnvironment, SESSION_OPTIONS } from "../replay/environment.ts";
 import type { ChannelOpener } from "./channel-opener.ts";
 import { EngineIdentity, openChannel } from "./engine-identity.ts";
 import { Terms } from "./terms.ts";
@@ -58,6 +61,7 @@ const SILENCE_MS_MAX = 60_000;
  */
 export async function serve(options: ServeOptions): Promise<ServedEndpoint> {
   requireNode(process.versions.node);
+  warnOfUnknownOptions(options, OPTIONS, "serve");
   const endpoint = new NodeEndpoint(options);
   await endpoint.listen();
   return endpoint;
@@ -73,7 +77,7 @@ export function requireNode(version: string): void {
 }
 
 class NodeEndpoint implements ServedEndpoint {
-  readonly #options: ServeOptions;
+  readonly #options: ServeOptions & { readonly sessionsMax: number; readonly frameBytesMax: number };
   readonly #manifest: EndpointManifest;
   readonly #programs: ProgramTable;
   readonly #environment;
@@ -89,8 +93,13 @@ class NodeEndpoint implements ServedEndpoint {
 
   constructor(given: ServeOptions) {
     const definitions = definitionsIn(given.services);
-    const options = { ...given, basePath: pathFrom(given.basePath) };
-    requireCounts(options);
+    const options = {
+      ...given,
+      basePath: pathFrom(given.basePath ?? ""),
+      sessionsMax: Math.ceil(limitOption(given.sessionsMax, "serve: sessionsMax", "count") ?? SESSIONS_MAX),
+      frameBytesMax:
+        limitOption(given.frameBytesMax, "serve: frameBytesMax", "bytes") ?? FRAME_BODY_BYTES_MAX,
+    };
     this.#options = options;
     this.#manifest = withRelease(endpointManifest(definitions, ["native"]), options.release);
     this.#programs = new ProgramTable(definitions);
@@ -127,10 +136,9 @@ class NodeEndpoint implements ServedEndpoint {
     });
   }
 
-  async close({ drainTimeout }: Pick<ServeOptions, "drainTimeout"> = {}): Promise<void> {
-    this.#closed ??= this.#close(
-      drainTimeout === undefined ? this.#drainMs : milliseconds(drainTimeout, "drainTimeout"),
-    );
+  async close(options: Pick<ServeOptions, "drainTimeout"> = {}): Promise<void> {
+    warnOfUnknownOptions(options, { drainTimeout: true }, "close");
+    this.#closed ??= this.#close(milliseconds(options.drainTimeout, "drainTimeout") ?? this.#drainMs);
     await this.#closed;
   }
 
@@ -225,8 +233,8 @@ class NodeEndpoint implements ServedEndpoint {
       },
       programs: this.#programs,
       environment: this.#environment,
-      frameBytesMax: this.#options.frameBytesMax ?? FRAME_BODY_BYTES_MAX,
-      sessionsMax: this.#options.sessionsMax ?? SESSIONS_MAX,
+      frameBytesMax: this.#options.frameBytesMax,
+      sessionsMax: this.#options.sessionsMax,
       ...(trust.deployment === undefined ? {} : { deployment: trust.deployment }),
       ...(engine === undefined ? {} : { saysAtWork: true, openElsewhere: this.#openFor(engine) }),
       onProblem: warnOfConnection,
@@ -332,19 +340,22 @@ function hasTimeout(socket: object): socket is NetworkSocket {
   return "setNoDelay" in socket && "setTimeout" in socket;
 }
 
-/**
- * Throws a TypeError if a limit is below 1 or NaN. A limit that is read from a missing environment variable becomes NaN,
- * which would silently disable the limit because no count exceeds NaN.
- */
-function requireCounts(options: ServeOptions): void {
-  for (const name of ["sessionsMax", "frameBytesMax", "messageBytesMax"] as const) {
-    if (options[name] === undefined || Number(options[name]) > 0) continue;
-    throw new TypeError(`serve: ${name} must be at least 1 if it is set, but is ${String(options[name])}.`);
-  }
-}
+const OPTIONS: OptionNames<ServeOptions> = {
+  ...SESSION_OPTIONS,
+  services: true,
+  release: true,
+  port: true,
+  host: true,
+  basePath: true,
+  sessionsMax: true,
+  frameBytesMax: true,
+  identityKeys: true,
+  identityAuthorities: true,
+  drainTimeout: true,
+};
 
 /** Normalizes the path, so that "api", "/api" and "/api/" are equivalent. */
-function pathFrom(path = ""): string {
+function pathFrom(path: string): string {
   const inner = path.replaceAll(/^\/+|\/+$/g, "");
   return inner === "" ? "" : `/${inner}`;
 }

@@ -5,8 +5,10 @@ import {
   FRAME_BODY_BYTES_MAX,
   logLine,
   shownLine,
+  limitOption,
   type LogEntry,
   type LogSink,
+  type OptionNames,
 } from "@holdfast/protocol";
 
 import { systemContexts, type AsyncContexts } from "./async-contexts.ts";
@@ -149,6 +151,13 @@ export interface SessionOptions {
   readonly messageBytesMax?: number;
 }
 
+export const SESSION_OPTIONS: OptionNames<SessionOptions> = {
+  log: true,
+  codec: true,
+  callSites: true,
+  messageBytesMax: true,
+};
+
 const SUSPEND_SLEEP_MS = 5_000;
 const REPLAY_GRACE_MS = 250;
 /** The number of bytes in a frame body that are reserved for fields other than the value. */
@@ -186,7 +195,9 @@ export function systemEnvironment(
     trialTimers: overrides.timers ?? systemTimers,
     codec: options.codec === undefined ? OWN_CODEC : withBytesOfItsOwn(options.codec),
     log: options.log ?? logToConsole,
-    messageBytesMax: options.messageBytesMax ?? FRAME_BODY_BYTES_MAX - MESSAGE_FIELDS_BYTES,
+    messageBytesMax:
+      limitOption(options.messageBytesMax, "messageBytesMax", "bytes") ??
+      FRAME_BODY_BYTES_MAX - MESSAGE_FIELDS_BYTES,
     suspendSleepMs: SUSPEND_SLEEP_MS,
     replayGraceMs: REPLAY_GRACE_MS,
     callSites: options.callSites ?? true,

@@ -6,9 +6,11 @@
  */
 import type { StartMessage, StreamWrite } from "@holdfast/protocol";
 
+import { STREAM_OPTIONS } from "../definition/option-names.ts";
 import type { StreamOptions, StreamWriter } from "../stream-types.ts";
 import type { Environment } from "./environment.ts";
 import type { ExecutionOutput } from "./executions.ts";
+import { checkOptionNames } from "./option-warnings.ts";
 import { isSameAddress, SentItems, type Batch } from "./sent-items.ts";
 import type { StoredValues } from "./stored-values.ts";
 import { itemEncoder, streamAddress, type StreamAddress } from "./stream-address.ts";
@@ -50,6 +52,7 @@ export class StepOutput implements ExecutionOutput {
   }
 
   writer(name: string, options: StreamOptions | undefined, isOpen: () => boolean): StreamWriter {
+    checkOptionNames(this.#attempt, options, STREAM_OPTIONS, "step.stream");
     const address = streamAddress(this.#attempt.start, name, options);
     const encode = itemEncoder(this.#attempt.values, address);
     return { write: (item) => void (isOpen() && this.#write(address, encode(item))) };

@@ -1,4 +1,4 @@
-import type { Servable } from "@holdfast/protocol";
+import { warnOfUnknownOptions, type Servable } from "@holdfast/protocol";
 
 import type { Context, ObjectContext, SharedContext, StateOf, StateViewOf } from "../context.ts";
 import {
@@ -10,6 +10,7 @@ import {
   type Definition,
 } from "../definition/definition.ts";
 import type { AnyHandler, AnySharedHandler, HandlerFunction } from "../definition/handler.ts";
+import { SERVICE_OPTIONS } from "../definition/option-names.ts";
 import type { ExecutionOptions } from "../definition/options.ts";
 import type { References } from "../definition/references.ts";
 import type { SchemaRecord } from "../standard-schema.ts";
@@ -113,6 +114,8 @@ function define(kind: "service" | "object", name: string, first: object, second:
       ),
     ]),
   );
+  const names = kind === "object" ? { ...SERVICE_OPTIONS, state: true as const } : SERVICE_OPTIONS;
+  warnOfUnknownOptions(options, names, `${kind} "${name}"`);
   const definition: Definition = { name, kind, options, handlers };
   const references = [...handlers].map(
     ([handlerName, handler]) => [handlerName, referenceTo(handler)] as const,

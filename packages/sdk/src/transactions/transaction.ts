@@ -3,16 +3,18 @@
  * steps. The first inserts a ticket (`tickets.ts`), and the second uses it (`ticket-use.ts`). See
  * docs/internals/decisions/transactions.md for the rationale.
  */
-import { TICKET_PREFIX, UNDO_PREFIX } from "@holdfast/protocol";
+import { TICKET_PREFIX, UNDO_PREFIX, type OptionNames } from "@holdfast/protocol";
 
 import type { Context, RunOptions, StepContext } from "../context.ts";
 import { stepOptionsFrom } from "../context/arguments.ts";
 import { sessionOf } from "../context/handler-context.ts";
 import { withRecordedDurations } from "../context/recorded-durations.ts";
+import { RUN_OPTIONS } from "../definition/option-names.ts";
 import { stepRetryPolicy } from "../definition/retry.ts";
 import type { CheckDurable } from "../durable.ts";
 import { shown, UsageError } from "../errors.ts";
 import { DurablePromise } from "../replay/operations.ts";
+import { checkOptionNames } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
 import { OWN_STEPS, UNDO_TICKET_PREFIX, type RunUndoStep, type StepUndo } from "../replay/undo.ts";
 import { ISOLATION_LEVELS, type Database, type IsolationLevel, type TransactionOf } from "./database.ts";
@@ -74,6 +76,7 @@ export function transaction<Db extends Database, Output>(
     throw new UsageError(
       'transaction requires ctx, a database, a name and a function: (ctx, pool, "debit", (tx) => …).',
     );
+  checkOptionNames(session, options, OPTIONS, "transaction");
   const { isolationLevel, readOnly, undo, ...limits } = optionsFrom(withRecordedDurations(session, options));
   const plan = { session, db: driver, name: name.toWellFormed(), isolationLevel, work: work as Plan["work"] };
   session.environment.onStep?.(plan.name, work);
@@ -90,6 +93,8 @@ async function read(plan: TransactionPlan, step: StepContext): Promise<unknown> 
 }
 
 type Options = TransactionOptions<unknown, unknown>;
+
+const OPTIONS: OptionNames<Options> = { ...RUN_OPTIONS, isolationLevel: true, readOnly: true };
 
 function optionsFrom(given: object | undefined): Options {
   const options = stepOptionsFrom(given ?? {}) as Options;

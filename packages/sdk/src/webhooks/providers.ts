@@ -1,5 +1,12 @@
 /** Verifiers for Standard Webhooks, GitHub and Stripe. */
-import { decodeBase64, MINUTE, SECOND, type Duration, type Verification } from "@holdfast/protocol";
+import {
+  decodeBase64,
+  MINUTE,
+  SECOND,
+  warnOfUnknownOptions,
+  type Duration,
+  type Verification,
+} from "@holdfast/protocol";
 
 import { milliseconds } from "../definition/durations.ts";
 import type { Verifier, WebhookRequest } from "../definition/webhook-options.ts";
@@ -32,6 +39,7 @@ const STALE: Verification = {
  * @throws TypeError if a secret is missing, empty or not Base64.
  */
 export function verifyStandardWebhook(options: TimedVerifierOptions): Verifier {
+  warnOfUnknownOptions(options, { secret: true, tolerance: true }, "verifyStandardWebhook");
   const secretsFor = secretSource(options, "verifyStandardWebhook", standardKey);
   const isRecent = timestampCheck(options);
   return async (request) => {
@@ -56,6 +64,7 @@ export function verifyStandardWebhook(options: TimedVerifierOptions): Verifier {
  * @throws TypeError if a secret is missing or empty.
  */
 export function verifyGitHub(options: VerifierOptions): Verifier {
+  warnOfUnknownOptions(options, { secret: true }, "verifyGitHub");
   const secretsFor = secretSource(options, "verifyGitHub", String);
   return async (request) => {
     const { headers, body } = request;
@@ -75,6 +84,7 @@ export function verifyGitHub(options: VerifierOptions): Verifier {
  * @throws TypeError if a secret is missing or empty.
  */
 export function verifyStripe(options: TimedVerifierOptions): Verifier {
+  warnOfUnknownOptions(options, { secret: true, tolerance: true }, "verifyStripe");
   const secretsFor = secretSource(options, "verifyStripe", String);
   const isRecent = timestampCheck(options);
   return async (request) => {

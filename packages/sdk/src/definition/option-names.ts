@@ -1,0 +1,78 @@
+/** The names of the options that definitions and `ctx` methods accept. */
+import { FLOW_OPTIONS, type OptionNames } from "@holdfast/protocol";
+
+import type { CallOptions, RetryOptions, RunOptions, SendOptions, UndoOptions } from "../context.ts";
+import type { EmitOptions, ListRead, StreamOptions, WaitForOptions } from "../stream-types.ts";
+import type { BatchOptions } from "./event.ts";
+import type { HandlerSpec } from "./handler.ts";
+import type { AttemptRetryOptions, ExecutionOptions } from "./options.ts";
+
+const RETRY: OptionNames<RetryOptions> = { attempts: true, initial: true, factor: true, max: true };
+const ATTEMPT_RETRY: OptionNames<AttemptRetryOptions> = { ...RETRY, whenExhausted: true };
+const UNDO: OptionNames<UndoOptions<unknown>> = { run: true, retry: RETRY, timeout: true, stopTimeout: true };
+const BATCH: OptionNames<BatchOptions> = { size: true, within: true };
+
+export const SERVICE_OPTIONS: OptionNames<ExecutionOptions> = {
+  retry: ATTEMPT_RETRY,
+  inactivityTimeout: true,
+  abortTimeout: true,
+  journalRetention: true,
+  idempotencyRetention: true,
+  workflowRetention: true,
+  lazyState: true,
+  ingressPrivate: true,
+  versioning: true,
+  documentation: true,
+  metadata: true,
+};
+
+export const HANDLER_OPTIONS: OptionNames<
+  HandlerSpec<unknown, unknown, unknown, unknown> & { batch: unknown }
+> = {
+  ...SERVICE_OPTIONS,
+  input: true,
+  output: true,
+  tags: true,
+  schedule: true,
+  on: true,
+  batch: BATCH,
+  verify: true,
+  idempotencyHeader: true,
+};
+
+export const RUN_OPTIONS: OptionNames<RunOptions<unknown>> = {
+  retry: RETRY,
+  timeout: true,
+  stopTimeout: true,
+  undo: UNDO,
+};
+
+export const CALL_OPTIONS: OptionNames<CallOptions> = {
+  ...FLOW_OPTIONS,
+  idempotencyKey: true,
+  headers: true,
+};
+
+export const SEND_OPTIONS: OptionNames<SendOptions> = {
+  ...FLOW_OPTIONS,
+  delay: true,
+  id: true,
+  headers: true,
+};
+
+export const EMIT_OPTIONS: OptionNames<EmitOptions> = {
+  id: true,
+  idempotencyKey: true,
+  key: true,
+  scope: true,
+};
+
+export const WAIT_FOR_OPTIONS: OptionNames<WaitForOptions & { timeout: unknown }> = {
+  lookBack: true,
+  scope: true,
+  timeout: true,
+};
+
+export const STREAM_OPTIONS: OptionNames<StreamOptions> = { scope: true, retention: true, bytesMax: true };
+
+export const LIST_READ_OPTIONS: OptionNames<ListRead> = { from: true, limit: true, last: true };
