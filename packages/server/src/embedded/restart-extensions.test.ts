@@ -2,10 +2,18 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { event, handler, object, service, TerminalError, type Context } from "@holdfast/sdk";
+import {
+  event,
+  handler,
+  object,
+  service,
+  TerminalError,
+  inProcessEndpoint,
+  type Context,
+} from "@holdfast/sdk";
 
 import { performAction } from "../admin/actions/invocation-actions.ts";
-import { createTestEngine } from "./test-engine.ts";
+import { createTestEngine, TestEngine } from "./test-engine.ts";
 import { Bank, FROM_FAILED, restart } from "./testing/bank.ts";
 import { rowOf } from "./testing/semantics-harness.ts";
 import { emit, leftovers, readNow } from "./testing/stream-harness.ts";
@@ -197,7 +205,8 @@ describe("a restart from the start", () => {
       encode: (value) => Buffer.from(JSON.stringify(value ?? null)),
       decode: (bytes) => JSON.parse(Buffer.from(bytes).toString()),
     };
-    await using engine = await createTestEngine({ services: [sum], codec });
+    const endpoints = new Map([["embedded", inProcessEndpoint([sum], { codec })]]);
+    await using engine = await TestEngine.open({ services: [] }, { endpoints });
     for (const count of [1, 2]) await emit(engine, tick, "", count);
     await engine.advance("1m");
     await restart(engine, id, { action: "restart", fromCommand: 0, input: [10, 20, 30] });
