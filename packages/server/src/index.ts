@@ -56,12 +56,12 @@ export { Holdfast, type HoldfastOptions } from "./embedded/holdfast.ts";
 export {
   InvocationFailedError,
   LocalClient,
-  LocalPromise,
   type LocalCallOptions,
   type LocalHandle,
   type LocalSendOptions,
   type LocalWorkflow,
 } from "./embedded/local-client.ts";
+export { LocalPromise } from "./embedded/local-promise.ts";
 export type { ConsoleOptions } from "./embedded/own-console.ts";
 export type { LimitRules } from "./embedded/limit-rules.ts";
 export { Engine, type EngineLimits, type EngineOptions } from "./engine/engine.ts";

@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 
-import { HoldfastError } from "@holdfast/protocol";
+import { HoldfastError, limitOption, warnOfUnknownOptions, type OptionNames } from "@holdfast/protocol";
 
 import { S3Bucket, S3Error, type S3Credentials, type S3Settings } from "./s3.ts";
 
@@ -23,14 +23,36 @@ export type S3Options = Pick<S3Settings, "firstRetryMs" | "attemptsMax" | "respo
   readonly signal?: AbortSignal;
 };
 
+const OPTIONS: OptionNames<S3Options> = {
+  firstRetryMs: true,
+  attemptsMax: true,
+  responseMsMax: true,
+  endpoint: true,
+  region: true,
+  environment: true,
+  credentialsFile: true,
+  signal: true,
+};
+
 /**
  * Opens the bucket of an address of the form "s3://bucket/prefix". The returned `prefix` is either empty or ends with a
  * slash. Throws `config-invalid` if a required setting is missing.
  */
 export function openBucket(
   address: string,
-  { environment = process.env, credentialsFile, ...given }: S3Options = {},
+  options: S3Options = {},
 ): { readonly bucket: S3Bucket; readonly prefix: string } {
+  warnOfUnknownOptions(options, OPTIONS, "openBucket");
+  const {
+    environment = process.env,
+    credentialsFile,
+    ...given
+  } = {
+    ...options,
+    firstRetryMs: limitOption(options.firstRetryMs, "firstRetryMs", "ms", 0),
+    attemptsMax: limitOption(options.attemptsMax, "attemptsMax", "count"),
+    responseMsMax: limitOption(options.responseMsMax, "responseMsMax", "ms"),
+  };
   // The message omits the address, which may contain credentials.
   if (!/^s3:\/\//i.test(address))
     throw invalid("The bucket address must start with s3://", "Use the form s3://bucket/prefix.");

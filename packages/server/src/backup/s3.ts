@@ -23,6 +23,8 @@ const ATTEMPTS_UNDER_WAY = 26;
 const FIRST_RETRY_MS = 500;
 /** The number of times that the retry delay doubles. */
 const DOUBLINGS_MAX = 6;
+/** Node fires a timer with a longer delay immediately. */
+const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 /**
  * Error codes that are transient even with a status below 500, for example after a stalled connection or corruption in
  * transit.
@@ -60,11 +62,11 @@ export type S3Settings = (S3Credentials | { readonly credentials: () => S3Creden
   /** Aborts all requests. */
   readonly signal?: AbortSignal | undefined;
   /** The delay before the first retry of a request, in ms. */
-  readonly firstRetryMs?: number;
+  readonly firstRetryMs?: number | undefined;
   /** Maximum number of attempts for each request. */
-  readonly attemptsMax?: number;
+  readonly attemptsMax?: number | undefined;
   /** For a request without a body, the maximum wait for the response to start, in ms. */
-  readonly responseMsMax?: number;
+  readonly responseMsMax?: number | undefined;
 };
 
 /** A byte range. Both bounds are inclusive. */
@@ -257,9 +259,10 @@ export class S3Bucket {
         signal?.throwIfAborted();
         failure = this.#unreachable(error);
       }
-      if (attempt === (attemptsMax ?? (request.isUnderWay === true ? ATTEMPTS_UNDER_WAY : ATTEMPTS)))
+      if (attempt >= (attemptsMax ?? (request.isUnderWay === true ? ATTEMPTS_UNDER_WAY : ATTEMPTS)))
         throw failure;
-      await setTimeout(firstRetryMs * 2 ** Math.min(attempt - 1, DOUBLINGS_MAX), undefined, { signal });
+      const delayMs = firstRetryMs * 2 ** Math.min(attempt - 1, DOUBLINGS_MAX);
+      await setTimeout(Math.min(delayMs, TIMEOUT_MS_MAX), undefined, { signal });
     }
   }
 
@@ -307,7 +310,7 @@ export class S3Bucket {
         ? undefined
         : globalThis.setTimeout(
             () => silence.abort(new Error(`no response within ${responseMsMax} ms`)),
-            responseMsMax,
+            Math.min(responseMsMax, TIMEOUT_MS_MAX),
           );
     return await exchange(signed.url, {
       method,

@@ -42,6 +42,15 @@ describe("an untyped caller", () => {
     assert.equal(await engine.call(counter.add, "k"), 1);
   });
 
+  it("that names an unknown action is told the valid ones", async () => {
+    await using engine = await createTestEngine({ services: [greeter] });
+    const handle = await engine.send(greeter.greet);
+    await assert.rejects(handle.act("restrat"), {
+      code: "request-invalid",
+      message: /did you mean "restart"/,
+    });
+  });
+
   it("that passes options of the wrong type is rejected, and the engine keeps running", async () => {
     await using engine = await createTestEngine({ services: [greeter, counter] });
     const options = { idempotencyKey: {} as string };

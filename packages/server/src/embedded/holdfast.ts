@@ -2,15 +2,17 @@
 
 import { existsSync } from "node:fs";
 
-import { defaultFoldSettings, IN_PROCESS_SCHEME, type FoldSettings } from "@holdfast/engine";
+import { IN_PROCESS_SCHEME } from "@holdfast/engine";
 import {
-  parseDuration,
   shownLine,
+  limitOption,
+  warnOfUnknownOptions,
   type CheckReport,
   type LogSink,
   type Servable,
   type SinceName,
   type Subscriptions,
+  type OptionNames,
 } from "@holdfast/protocol";
 import type { PackedBackup } from "@holdfast/storage/backup";
 import { openDataDirectory, type DataDirectory } from "@holdfast/storage/data-directory";
@@ -23,6 +25,12 @@ import { backUp } from "../backup/engine-backup.ts";
 import { readableOnce } from "../backup/readable-once.ts";
 import { systemClock } from "../base/clock.ts";
 import { EXIT_SOFTWARE_ERROR, keepProcessAlive } from "../base/process-life.ts";
+import {
+  readEngineSettings,
+  SETTING_NAMES,
+  type EngineSettings,
+  type SettingOverrides,
+} from "../engine/engine-settings.ts";
 import { Engine, type EngineLimits } from "../engine/engine.ts";
 import { identityKey, identityKeyPath } from "../invoker/identity-key.ts";
 import { embeddedFailures, endpointsOf } from "../invoker/own-endpoints.ts";
@@ -47,7 +55,7 @@ export type HoldfastOptions = {
    */
   readonly release?: string | undefined;
   /** Overrides the default timeouts, retries, retention, and size limits of journals and state. */
-  readonly settings?: Partial<FoldSettings>;
+  readonly settings?: SettingOverrides;
   readonly limits?: Partial<EngineLimits>;
   /** A table in your database whose rows start invocations. See docs/guides/outbox.md. */
   readonly outbox?: OutboxOptions;
@@ -67,6 +75,30 @@ export type HoldfastOptions = {
   /** Receives the engine's warnings. Default: `console.warn`. */
   readonly onWarning?: (message: string) => void;
 };
+
+const OUTBOX_OPTIONS: OptionNames<OutboxOptions> = {
+  url: true,
+  table: true,
+  interval: true,
+  largeIntegers: true,
+};
+
+const OPTIONS: OptionNames<HoldfastOptions> = {
+  dir: true,
+  services: true,
+  release: true,
+  settings: SETTING_NAMES.settings,
+  limits: SETTING_NAMES.limits,
+  outbox: OUTBOX_OPTIONS,
+  kafka: { clusters: true },
+  drainTimeout: true,
+  onFailed: true,
+  log: true,
+  console: true,
+  onWarning: true,
+};
+
+const DRAIN_MS = 10_000;
 
 type Parts = {
   readonly dir: string;
@@ -114,6 +146,12 @@ export class Holdfast extends LocalClient {
     opened.defer(keepProcessAlive());
     const onWarning =
       options.onWarning ?? ((message: string) => console.warn(`holdfast: ${shownLine(message)}`));
+    warnOfUnknownOptions(options, OPTIONS, "Holdfast.open", onWarning);
+    // Validate first, so that an invalid setting leaves the directory untouched.
+    const validated = {
+      ...readEngineSettings({ settings: options.settings, limits: options.limits }),
+      drainMs: limitOption(options.drainTimeout, "drainTimeout", "ms", 0) ?? DRAIN_MS,
+    };
     const directory = await openDataDirectory(options.dir, { onWarning });
     opened.defer(() => directory.close());
     const own =
@@ -121,7 +159,7 @@ export class Holdfast extends LocalClient {
         ? undefined
         : await openConsole(options.console, { dir: options.dir, onWarning }, opened);
     const processMeter = opened.adopt(new ProcessMeter(), (part) => part.close());
-    const engine = await Holdfast.#openEngine(options, directory, onWarning);
+    const engine = await Holdfast.#openEngine(options, validated, directory, onWarning);
     opened.defer(async () => {
       await engine.close();
       directory.noteEnd(engine.health());
@@ -160,6 +198,7 @@ export class Holdfast extends LocalClient {
 
   static #openEngine(
     options: HoldfastOptions,
+    validated: EngineSettings & { readonly drainMs: number },
     directory: DataDirectory,
     onWarning: (message: string) => void,
   ): Promise<Engine> {
@@ -176,14 +215,12 @@ export class Holdfast extends LocalClient {
       failures: embeddedFailures(options.log),
       hadOtherCode: (url, createdAt) => url.startsWith(IN_PROCESS_SCHEME) && createdAt < openedAt,
       wasCrash: directory.wasCrash,
-      drainMs: drainMsOf(options),
       hasOutbox: options.outbox !== undefined,
       // A server that used this directory earlier may have registered endpoints that only accept requests signed with its
       // key. The key is only found if it is in the directory. If the server kept it elsewhere (`identity.keyFile`), those
       // endpoints reject this engine's requests.
       ...(existsSync(keyPath) ? { identity: identityKey(keyPath) } : {}),
-      settings: { ...defaultFoldSettings, ...options.settings },
-      ...(options.limits === undefined ? {} : { limits: options.limits }),
+      ...validated,
       onFailed: options.onFailed ?? exitWith,
       onWarning,
     });
@@ -247,9 +284,9 @@ export class Holdfast extends LocalClient {
    * await using backup = await engine.backup();
    * await writeBackupFile("monday.tar", backup);
    */
-  async backup({
-    rateMax = Number.POSITIVE_INFINITY,
-  }: { readonly rateMax?: number } = {}): Promise<PackedBackup> {
+  async backup(options: { readonly rateMax?: number } = {}): Promise<PackedBackup> {
+    warnOfUnknownOptions(options, { rateMax: true }, "backup", this.#parts.onWarning);
+    const rateMax = options.rateMax ?? Number.POSITIVE_INFINITY;
     if (!(rateMax > 0)) throw new TypeError("rateMax must be a positive number of bytes per second.");
     return readableOnce(await backUp(this.engine, { keyPath: identityKeyPath(this.#parts.dir), rateMax }));
   }
@@ -276,12 +313,6 @@ export class Holdfast extends LocalClient {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
   }
-}
-
-function drainMsOf({ drainTimeout = "10s" }: HoldfastOptions): number {
-  const ms = typeof drainTimeout === "string" ? parseDuration(drainTimeout) : drainTimeout;
-  if (typeof ms === "number" && ms >= 0) return ms;
-  throw new TypeError('drainTimeout must be a duration, e.g. "30s", or a number of milliseconds.');
 }
 
 /**

@@ -1,7 +1,7 @@
 /** Converts limit rules from the form in which applications write them. */
 
 import type { LimitRuleChange } from "@holdfast/engine";
-import { HoldfastError, type LimitRuleOptions } from "@holdfast/protocol";
+import { HoldfastError, closestName, normalizeRule, type LimitRuleOptions } from "@holdfast/protocol";
 
 import { ANY_VERSION, requirePattern, requireRule } from "../engine/limit-rule-changes.ts";
 
@@ -24,10 +24,13 @@ export function changesOf(rules: LimitRules): readonly LimitRuleChange[] {
     // A misspelled option would otherwise create a rule without any limit.
     const unknown = Object.keys(options ?? {}).find((name) => !NAMES.has(name));
     if (unknown !== undefined) {
-      const reason = `unknown option "${unknown}"; expected one of ${[...NAMES].join(", ")}`;
+      const nearest = closestName(unknown, NAMES);
+      const advice =
+        nearest === undefined ? `expected one of ${[...NAMES].join(", ")}` : `did you mean "${nearest}"?`;
+      const reason = `unknown option "${unknown}"; ${advice}`;
       throw new HoldfastError("limit-rule-invalid", { reason, pattern });
     }
-    const rule = options === null ? undefined : requireRule(pattern, options);
+    const rule = options === null ? undefined : requireRule(pattern, normalizeRule(options));
     return { pattern, rule, expectedVersion: ANY_VERSION };
   });
 }

@@ -1,24 +1,26 @@
 /** Calls the handlers of an engine in the same process. It is the in-process equivalent of the HTTP client. */
 
-import {
-  declaredPromises,
-  hashJson,
-  objectKeyOf,
-  runOf,
-  type ObjectName,
-  type RecordBody,
-} from "@holdfast/engine";
+import { objectKeyOf, runOf, type ObjectName, type RecordBody } from "@holdfast/engine";
 import {
   decodeValue,
   encodeMessage,
   encodeValue,
   FIRST_AWAKEABLE_SIGNAL,
-  flowOf,
   HoldfastError,
   MessageType,
   parseAwakeableId,
-  parseDuration,
   reasonText,
+  readQueueOptions,
+  CANCEL_STREAM_OPTIONS,
+  durationOption,
+  EVENT_OPTIONS,
+  FLOW_OPTIONS,
+  flowOption,
+  identifierOption,
+  isFirstWarning,
+  READ_STREAM_OPTIONS,
+  STREAM_TOKEN_OPTIONS,
+  warnOfUnknownOptions,
   type AnyHandlerRef,
   type AnyWorkflowRef,
   type ArgsOf,
@@ -32,7 +34,6 @@ import {
   type SendEventOptions,
   type StreamEvent,
   type StreamTokenOptions,
-  readQueueOptions,
   type FlowControl,
   type QueueOptions,
   type HandlerKind,
@@ -48,11 +49,11 @@ import {
   type Schedules,
   type SendResponse,
   type SubmitArgs,
+  type OptionNames,
 } from "@holdfast/protocol";
 
 import { readAction } from "../admin/actions/action-request.ts";
 import { actOn } from "../admin/actions/judge-moves.ts";
-import { TIME_MAX } from "../base/clock.ts";
 import { checkEncoded } from "../bodies/input-check.ts";
 import { outcomeError, type Engine } from "../engine/engine.ts";
 import {
@@ -67,12 +68,14 @@ import { sendEvent, sendEvents } from "../engine/send-events.ts";
 import { createStreamToken } from "../engine/stream-tokens.ts";
 import { awakeableInput } from "../ingress/awakeables.ts";
 import { joinRedelivery } from "../ingress/deliveries.ts";
-import { schemaOfPromise } from "../ingress/promises.ts";
-import { requireFlow, requireQueueing, requireScope } from "../ingress/scopes.ts";
+import { defaultCallLimits } from "../ingress/ingress-settings.ts";
+import { invokeRecord, requireServerRules, validateCall, type ParsedCall } from "../ingress/invoke-record.ts";
+import { requireScope } from "../ingress/scopes.ts";
 import { workflowNotStarted } from "../ingress/targets.ts";
 import { changesOf, type LimitRules } from "./limit-rules.ts";
 import { prepareLocalEvent, prepareLocalEvents, prepareLocalInput } from "./local-input.ts";
 import { describeInvocation, listInvocations } from "./local-invocations.ts";
+import { LocalPromise } from "./local-promise.ts";
 import { localSchedules } from "./local-schedules.ts";
 import { localStreamName, LocalStreams } from "./local-streams.ts";
 
@@ -86,6 +89,13 @@ export type LocalCallOptions = FlowControl &
 export type LocalSendOptions = LocalCallOptions & {
   /** The delay before the invocation starts, as a duration such as "3d" or a number of milliseconds. Default: none. */
   readonly delay?: string | number;
+};
+
+const SEND_OPTIONS: OptionNames<LocalSendOptions> = {
+  ...FLOW_OPTIONS,
+  idempotencyKey: true,
+  headers: true,
+  delay: true,
 };
 
 /** A handle to an invocation that you sent, or whose ID you know. */
@@ -219,7 +229,7 @@ export class LocalClient {
     ref: Ref,
     ...args: [...ArgsOf<Ref>, options?: LocalCallOptions]
   ): Promise<OutputOfRef<Ref>> {
-    const id = await this.#start(ref, args);
+    const id = await this.#start(ref, args, "call");
     return this.handle<OutputOfRef<Ref>>(id).attach();
   }
 
@@ -228,7 +238,7 @@ export class LocalClient {
     ref: Ref,
     ...args: [...ArgsOf<Ref>, options?: LocalSendOptions]
   ): Promise<LocalHandle<OutputOfRef<Ref>>> {
-    return this.handle(await this.#start(ref, args));
+    return this.handle(await this.#start(ref, args, "send"));
   }
 
   /**
@@ -254,8 +264,9 @@ export class LocalClient {
         { hint: "Pass the definition that `workflow` returned." },
       );
     }
+    warnOfUnknownOptions(flow, SEND_OPTIONS, "workflow", this.#onWarning);
     const { service, handler } = workflow;
-    const run = { service, key: requireKey(workflow, key), ...requireScope(flow.scope) };
+    const run = { service, key: requireKey(workflow, key), ...requireScope(flow?.scope) };
     const newest = (): LocalHandle<OutputOfRef<Ref>> => {
       const address = { ...run, key: this.#storedKey(run), handler, isRun: true };
       return this.handle(runOf(this.#engine.tables, address)?.id ?? this.#engine.invocationIdFor(address));
@@ -269,7 +280,11 @@ export class LocalClient {
     return {
       key,
       submit: async (...args) => {
-        const { id, isNew } = await this.#submit(workflow, { key, input: args[0], options: flow });
+        const { id, isNew } = await this.#submit(
+          workflow,
+          { key, input: args[0], options: flow ?? {} },
+          "send",
+        );
         return { invocationId: id, status: isNew ? "Accepted" : "PreviouslyAccepted" };
       },
       attach: async () => begun().attach(),
@@ -323,16 +338,19 @@ export class LocalClient {
     name: string,
     options: ReadStreamOptions = {},
   ): AsyncGenerator<StreamEvent<Item>, void> {
+    warnOfUnknownOptions(options, READ_STREAM_OPTIONS, "stream", this.#onWarning);
     return this.localStreams.read(name, options);
   }
 
   /** Returns a short-lived token with which a browser can read one stream, and optionally cancel its writers. */
   async streamToken(name: string, options: StreamTokenOptions = {}): Promise<string> {
+    warnOfUnknownOptions(options, STREAM_TOKEN_OPTIONS, "streamToken", this.#onWarning);
     return (await createStreamToken(this.#engine, localStreamName(name, options.scope), options)).token;
   }
 
   /** Cancels the in-flight invocations that have written to a stream, or only the given one. Returns their number. */
   cancelStream(name: string, options: CancelStreamOptions = {}): Promise<number> {
+    warnOfUnknownOptions(options, CANCEL_STREAM_OPTIONS, "cancelStream", this.#onWarning);
     return this.localStreams.cancel(name, options);
   }
 
@@ -346,6 +364,7 @@ export class LocalClient {
     payload: NoInfer<Input>,
     options: SendEventOptions = {},
   ): Promise<EmitResponse> {
+    warnOfUnknownOptions(options, EVENT_OPTIONS, "emit", this.#onWarning);
     return sendEvent(this.#engine, await prepareLocalEvent({ ...options, event, payload }));
   }
 
@@ -358,6 +377,7 @@ export class LocalClient {
   async emitAll<Inputs extends readonly unknown[]>(
     events: readonly [...EventList<Inputs>],
   ): Promise<EmitResult[]> {
+    for (const event of events) warnOfUnknownOptions(event, EVENT_OPTIONS, "emitAll", this.#onWarning);
     return sendEvents(this.#engine, await prepareLocalEvents(events));
   }
 
@@ -413,10 +433,15 @@ export class LocalClient {
     workflow: Ref,
     key: string,
     name: Name,
-    { scope }: Pick<FlowControl, "scope"> = {},
+    options: Pick<FlowControl, "scope"> = {},
   ): LocalPromise<PromiseInput<Ref, Name>> {
     requireRef(workflow);
-    const run = { service: workflow.service, key: requireKey(workflow, key), ...requireScope(scope) };
+    warnOfUnknownOptions(options, { scope: true }, "promise", this.#onWarning);
+    const run = {
+      service: workflow.service,
+      key: requireKey(workflow, key),
+      ...requireScope(options?.scope),
+    };
     return new LocalPromise(this.#engine, { ...run, key: this.#storedKey(run), name });
   }
 
@@ -461,8 +486,10 @@ export class LocalClient {
    */
   async pauseCalls(
     pattern: string,
-    { because, refuse = false }: { readonly because: string; readonly refuse?: boolean },
+    options: { readonly because: string; readonly refuse?: boolean },
   ): Promise<void> {
+    warnOfUnknownOptions(options, { because: true, refuse: true }, "pauseCalls", this.#onWarning);
+    const { because, refuse = false } = options;
     const rule = await pauseRule(this.#engine, requirePattern(pattern), { because, refuse });
     this.#warnAbout(rule.pattern);
   }
@@ -473,9 +500,10 @@ export class LocalClient {
   }
 
   /** Starts an invocation and returns its ID. Throws if the target is a workflow that was already started for this key. */
-  async #start(ref: AnyHandlerRef, args: readonly unknown[]): Promise<string> {
+  async #start(ref: AnyHandlerRef, args: readonly unknown[], mode: ParsedCall["mode"]): Promise<string> {
     const addressed = address(ref, args);
-    const { id, isNew, isDelivery } = await this.#submit(ref, addressed);
+    warnOfUnknownOptions(addressed.options, SEND_OPTIONS, mode, this.#onWarning);
+    const { id, isNew, isDelivery } = await this.#submit(ref, addressed, mode);
     if (isNew || isDelivery || ref.kind !== "run") return id;
     throw new HoldfastError("workflow-already-started", {
       service: ref.service,
@@ -487,6 +515,7 @@ export class LocalClient {
   async #submit(
     { service, handler, kind }: AnyHandlerRef,
     { key: given, input, options }: Addressed,
+    mode: ParsedCall["mode"],
   ): Promise<{ readonly id: string; readonly isNew: boolean; readonly isDelivery: boolean }> {
     const manifest = this.#engine.tables.service(service)?.handlers.get(handler);
     const isDelivery = manifest?.verifies === true;
@@ -494,31 +523,44 @@ export class LocalClient {
       service,
       key: isDelivery ? given.toWellFormed() : given,
       input,
-      idempotencyKey: options.idempotencyKey,
+      idempotencyKey: identifierOption(options.idempotencyKey, "idempotencyKey"),
       headers: options.headers,
     });
     // Await only if necessary, so that other calls are proposed in the order in which they were made.
     const { key, idempotencyKey, value, headers } = prepared instanceof Promise ? await prepared : prepared;
-    const flow = requireFlow(flowOf(options));
-    const target = { service, handler, kind, ...flow, key: this.#storedKey({ service, key, ...flow }) };
-    const id = this.#engine.invocationIdFor({ ...target, idempotencyKey, isRun: kind === "run" });
-    refuseIfPaused(this.#engine.tables, { id, target });
-    const record: RecordBody = {
-      kind: "invoke",
-      id,
-      target,
-      input: encodeMessage({ type: MessageType.Input, headers, value }),
-      inputHash: idempotencyKey === undefined ? 0 : hashJson(value),
+    const flow = flowOption(options);
+    const parsed = {
+      service,
+      handler,
+      kind,
+      key: this.#storedKey({ service, key, ...flow }),
+      mode,
+      flow,
       idempotencyKey,
-      startAt: startTime(this.#engine.now(), options.delay),
-      source: { kind: "ingress", id: "" },
-      ...requireQueueing(readQueueOptions(options)),
+      delay: durationOption(options.delay),
+      queueing: readQueueOptions(options),
     };
+    const call = validateCall(parsed, this.#engine.now());
+    this.#warnIfServerRejects(parsed);
+    const message = encodeMessage({ type: MessageType.Input, headers, value });
+    const record = invokeRecord(this.#engine, call, value, { input: message, digest: undefined });
+    refuseIfPaused(this.#engine.tables, record);
     const outcome = await this.#engine.propose(
       isDelivery ? joinRedelivery(this.#engine.tables, record) : record,
     );
     if (!outcome.ok) throw outcomeError(outcome);
-    return { id: outcome.detail?.id ?? id, isNew: outcome.detail?.existed !== true, isDelivery };
+    return { id: outcome.detail?.id ?? record.id, isNew: outcome.detail?.existed !== true, isDelivery };
+  }
+
+  /** Without this warning, a call could pass its tests and fail in production. */
+  #warnIfServerRejects(call: ParsedCall): void {
+    try {
+      requireServerRules(call, defaultCallLimits);
+    } catch (error) {
+      if (!(error instanceof HoldfastError)) throw error;
+      const subject = `A server would reject this call to ${call.service}/${call.handler} with ${error.code}`;
+      if (isFirstWarning(this.#onWarning, subject)) this.#onWarning(`${subject}: ${error.message}`);
+    }
   }
 
   async #outcome(id: string): Promise<unknown> {
@@ -540,57 +582,5 @@ export class LocalClient {
         resolve(result);
       });
     });
-  }
-}
-
-function startTime(now: number, delay: string | number | undefined): number {
-  if (delay === undefined) return 0;
-  const ms = typeof delay === "number" ? delay : parseDuration(delay);
-  // The log stores only whole milliseconds within the range of `Date`, so round up, and reject times beyond that range.
-  const at = Math.ceil(now + (ms ?? Number.NaN));
-  if (!(at >= now && at <= TIME_MAX)) throw new HoldfastError("delay-invalid", { delay });
-  return at;
-}
-
-/** A handle to a workflow's durable promise, for use outside of handlers. */
-export class LocalPromise<Input = unknown> {
-  readonly #engine: Engine;
-  readonly #address: ObjectName & { readonly name: string };
-
-  constructor(engine: Engine, promiseAddress: ObjectName & { readonly name: string }) {
-    this.#engine = engine;
-    this.#address = promiseAddress;
-  }
-
-  /**
-   * Resolves the promise. Returns false, and changes nothing, if the promise was already settled. If the engine can
-   * determine that the value violates the promise's schema, throws `input-invalid` and leaves the promise pending.
-   */
-  async resolve(...[given]: undefined extends Input ? [value?: Input] : [value: Input]): Promise<boolean> {
-    const value = encodeValue(given, "promise");
-    const { service, name } = this.#address;
-    const certain = declaredPromises(this.#engine.tables, this.#address)?.get(name);
-    checkEncoded(value, { what: { service, handler: name, promise: name }, certain });
-    return this.#settle({ kind: "value", value });
-  }
-
-  async reject(reason: string): Promise<boolean> {
-    return this.#settle({ kind: "failure", failure: { code: 500, message: reasonText(reason) } });
-  }
-
-  /** Returns the promise's outcome, or undefined while it is pending. */
-  peek(): { readonly value: unknown } | { readonly failure: Failure } | undefined {
-    schemaOfPromise(this.#engine.tables, this.#address);
-    const row = this.#engine.tables.objects.get(objectKeyOf(this.#address));
-    const result = row?.promises.get(this.#address.name)?.result;
-    if (result === undefined) return undefined;
-    if (result.kind === "failure") return { failure: result.failure };
-    return { value: result.kind === "value" ? decodeValue(result.value) : undefined };
-  }
-
-  async #settle(result: Result): Promise<boolean> {
-    const outcome = await this.#engine.propose({ kind: "complete-promise", ...this.#address, result });
-    if (!outcome.ok) throw outcomeError(outcome);
-    return outcome.detail?.existed !== true;
   }
 }

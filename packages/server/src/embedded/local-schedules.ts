@@ -1,6 +1,6 @@
 /** The schedule API of an in-process engine. Requests are converted to the form that they would have over HTTP. */
 
-import { scheduleJson, type ScheduleInfo, type Schedules } from "@holdfast/protocol";
+import { scheduleJson, requestJson, type ScheduleInfo, type Schedules } from "@holdfast/protocol";
 
 import { ScheduleOperations } from "../admin/schedules/schedule-operations.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
@@ -32,5 +32,5 @@ export function localSchedules(engine: EngineAccess, warn: (message: string) => 
 
 /** Copies a value through JSON, so that dates become strings and the application shares no object with the engine's tables. */
 function copied<Value extends object>(value: Value): Value {
-  return JSON.parse(JSON.stringify(value)) as Value;
+  return JSON.parse(requestJson(value)) as Value;
 }

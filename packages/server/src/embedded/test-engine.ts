@@ -3,14 +3,15 @@
  * real time.
  */
 
-// Imported explicitly, because tests replace the globals with fakes.
 import { performance } from "node:perf_hooks";
 import { clearImmediate, setImmediate } from "node:timers";
 
-import { defaultFoldSettings, type FoldSettings } from "@holdfast/engine";
 import {
   parseDuration,
   shownLine,
+  formatInvalid,
+  readNumber,
+  warnOfUnknownOptions,
   type AnyHandlerRef,
   type ArgsOf,
   type FlowControl,
@@ -19,11 +20,15 @@ import {
   type LogSink,
   type OutputOfRef,
   type Servable,
+  type OptionNames,
 } from "@holdfast/protocol";
 import { type PartitionLog, LogMemory, MemoryLog, MemoryStore, StoreMemory } from "@holdfast/storage";
 
 import { resumeRestarts } from "../admin/restart/sliced-restart.ts";
+// Imported explicitly, because tests replace the globals with fakes.
+import { TIME_MAX } from "../base/clock.ts";
 import { VirtualClock } from "../base/virtual-clock.ts";
+import { readEngineSettings, SETTING_NAMES, type SettingOverrides } from "../engine/engine-settings.ts";
 import { Engine, type EngineLimits } from "../engine/engine.ts";
 import { embeddedFailures, endpointsOf } from "../invoker/own-endpoints.ts";
 import type { CheckpointThresholds } from "../partition/checkpointer.ts";
@@ -48,7 +53,7 @@ export type TestEngineOptions = {
   /** The initial time of the virtual clock, in epoch milliseconds. Default: 2030-01-01. */
   readonly startTime?: number;
   /** Overrides the default timeouts, retries, retention, and size limits of journals and state. */
-  readonly settings?: Partial<FoldSettings>;
+  readonly settings?: SettingOverrides;
   readonly limits?: Partial<EngineLimits>;
   /** The thresholds at which checkpoints are taken. */
   readonly checkpoints?: Partial<CheckpointThresholds>;
@@ -60,6 +65,14 @@ export type TestEngineOptions = {
    * awaiting throws a `ReplayError` that identifies the location.
    */
   readonly replay?: "always";
+};
+
+const OPTIONS: OptionNames<TestEngineOptions> = {
+  ...SETTING_NAMES,
+  services: true,
+  startTime: true,
+  log: true,
+  replay: true,
 };
 
 /**
@@ -81,7 +94,7 @@ export function createTestEngine(options: TestEngineOptions): Promise<TestEngine
   return TestEngine.open(options);
 }
 
-/** Prints a warning about a schedule or a limit rule. Warnings from the engine itself are not printed, but fail the test. */
+/** Prints a warning about an option, a schedule or a limit rule. Warnings from the engine itself are not printed, but fail the test. */
 function printWarning(message: string): void {
   console.warn(`holdfast: ${shownLine(message)}`);
 }
@@ -124,7 +137,17 @@ export class TestEngine extends LocalClient {
 
   /** Starts a test engine. `internals` is only for Holdfast's own tests. */
   static async open(options: TestEngineOptions, internals: TestEngineInternals = {}): Promise<TestEngine> {
-    const clock = new TestClock(options.startTime ?? DEFAULT_START);
+    warnOfUnknownOptions(options, OPTIONS, "createTestEngine", printWarning);
+    const start: unknown = options.startTime ?? DEFAULT_START;
+    const startTime = readNumber(
+      { unit: "count", min: 0, max: TIME_MAX },
+      start instanceof Date ? start.getTime() : start,
+    );
+    if (startTime === undefined)
+      throw new TypeError(
+        `startTime must be a number of milliseconds since the Unix epoch, but is ${formatInvalid(start)}.`,
+      );
+    const clock = new TestClock(startTime);
     return TestEngine.#start({
       clock,
       memory: new LogMemory(),
@@ -135,7 +158,7 @@ export class TestEngine extends LocalClient {
   }
 
   static async #start(parts: Parts): Promise<TestEngine> {
-    const { settings, limits, checkpoints, log } = parts.options;
+    const { log } = parts.options;
     const { openLog, endpoints } = parts.internals;
     const awaitedSchemas = new Set<unknown>();
     const replays = replaysOf(parts.options);
@@ -150,9 +173,7 @@ export class TestEngine extends LocalClient {
       endpoints: served,
       failures: embeddedFailures(log),
       retentionIntervalMs: RETENTION_INTERVAL_MS,
-      settings: { ...defaultFoldSettings, ...settings },
-      ...(limits === undefined ? {} : { limits }),
-      ...(checkpoints === undefined ? {} : { checkpoints }),
+      ...readEngineSettings(parts.options),
       onFailed: (reason) => {
         throw reason;
       },
@@ -256,7 +277,7 @@ export class TestEngine extends LocalClient {
    * advance by 1334 ms to start the next attempt.
    */
   async advance(by: number | string): Promise<void> {
-    const ms = typeof by === "number" ? by : parseDuration(by);
+    const ms = typeof by === "number" ? by : parseDuration(String(by));
     if (ms === undefined || !Number.isFinite(ms))
       throw new RangeError(`Invalid duration "${by}". Use a value such as "90s", "3d" or "1h30m"`);
     const until = this.clock.now() + ms;

@@ -4,7 +4,6 @@ import { dirname } from "node:path";
 
 import {
   IN_PROCESS_SCHEME,
-  defaultFoldSettings,
   isConfigurationRecord,
   type AwaitingSet,
   type DeploymentRow,
@@ -45,7 +44,6 @@ import type { NoWire, WhenLeading, Wire } from "../invoker/wire.ts";
 import type { HandlerMeters } from "../metrics/handler-meters.ts";
 import { sample, type Sample } from "../metrics/sample.ts";
 import type { Urgency } from "../partition/batcher.ts";
-import { defaultCheckpointThresholds } from "../partition/checkpointer.ts";
 import { type InvocationAddress, InvocationIds } from "../partition/invocation-ids.ts";
 import type { PartitionLinks } from "../partition/partition-links.ts";
 import { PartitionProcessor, type Recovery } from "../partition/processor.ts";
@@ -60,6 +58,7 @@ import { healthOf } from "./engine-health.ts";
 import { defaultEngineLimits, type EngineLimits } from "./engine-limits.ts";
 import type { EngineOptions, EngineOutside } from "./engine-options.ts";
 import { openLinks, requirePlacement, whenConfigured } from "./engine-partitions.ts";
+import { readEngineSettings, type EngineSettings } from "./engine-settings.ts";
 import { tracerOf } from "./engine-tracer.ts";
 import {
   measureDeployments,
@@ -104,7 +103,8 @@ export class Engine implements EngineAccess {
   links: PartitionLinks | undefined;
   partitions: PartitionCalls | undefined;
 
-  private constructor(options: EngineOptions, limits: EngineLimits, processor: PartitionProcessor) {
+  private constructor(options: EngineOptions & EngineSettings, processor: PartitionProcessor) {
+    const { limits } = options;
     this.#options = options;
     this.#limits = limits;
     this.#processor = processor;
@@ -154,7 +154,7 @@ export class Engine implements EngineAccess {
       store: options.store,
       budgetBytes: limits.diskBudgetBytes,
       intervalMs: options.retentionIntervalMs ?? RETENTION_INTERVAL_MS,
-      stepRows: (options.settings ?? defaultFoldSettings).sliceSize,
+      stepRows: options.settings.sliceSize,
       holdsKeys: options.hasOutbox === true,
       invocation: (id) => processor.tables.invocations.get(id),
       expire: (ids, budget) => processor.propose({ kind: "expire", ids, budget }),
@@ -171,14 +171,15 @@ export class Engine implements EngineAccess {
   }
 
   /** Recovers the state without starting the engine. The caller must then call `start` or `abandon`. */
-  static async recover(options: EngineOptions): Promise<Engine> {
-    const limits = { ...defaultEngineLimits, ...options.limits };
+  static async recover(raw: EngineOptions): Promise<Engine> {
+    const options = { ...raw, ...readEngineSettings(raw) };
+    const { settings, limits, checkpoints } = options;
     const processor = await PartitionProcessor.recover({
       clock: options.clock,
       log: options.log,
       store: options.store,
-      settings: { ...(options.settings ?? defaultFoldSettings), attemptsMax: limits.attemptsMax },
-      checkpoints: { ...defaultCheckpointThresholds, ...options.checkpoints },
+      settings: { ...settings, attemptsMax: limits.attemptsMax },
+      checkpoints,
       batchBytesMax: limits.batchBytesMax,
       pendingBytesMax: limits.pendingBytesMax,
       ...(options.completions === undefined ? {} : { completions: options.completions }),
@@ -189,7 +190,7 @@ export class Engine implements EngineAccess {
     options.idSecret?.requireFor(processor.tables);
     requirePlacement(processor.tables, options.placement);
     options.onRecovered?.(processor.tables);
-    return new Engine(options, limits, processor);
+    return new Engine(options, processor);
   }
 
   /**

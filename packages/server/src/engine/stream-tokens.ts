@@ -13,6 +13,7 @@ import {
   MINUTE,
   parseDuration,
   streamNameProblem,
+  durationOption,
   type StreamName,
   type StreamTokenOptions,
   type StreamTokenResponse,
@@ -54,8 +55,8 @@ export async function createStreamToken(
   stream: StreamName,
   options: Omit<StreamTokenOptions, "expiresIn"> & { readonly expiresIn?: string | number | undefined },
 ): Promise<StreamTokenResponse> {
-  const { expiresIn = LIFETIME_MS, cancel, invocationId } = options;
-  const ms = typeof expiresIn === "number" ? expiresIn : parseDuration(expiresIn);
+  const { expiresIn, cancel, invocationId } = options;
+  const ms = parseDuration(durationOption(expiresIn ?? LIFETIME_MS));
   if (ms === undefined || !(ms > 0 && ms <= LIFETIME_MS_MAX)) {
     const reason =
       'the lifetime of a stream token must be a positive duration of at most 24 hours, such as "15m"';

@@ -3,22 +3,11 @@
  * durable, and a call once the invocation has completed.
  */
 
-import {
-  cacheDigest,
-  hashBytes,
-  hashJson,
-  type Invocation,
-  type Outcome,
-  type OutcomeDetail,
-  type RecordBody,
-} from "@holdfast/engine";
+import type { Invocation, Outcome, OutcomeDetail } from "@holdfast/engine";
 import {
   HoldfastError,
   IngressHeader,
-  parseDuration,
   readQueueText,
-  type FlowControl,
-  type HandlerManifest,
   type Result,
   type SendResponse,
 } from "@holdfast/protocol";
@@ -34,21 +23,29 @@ import { readBody, releaseBody } from "../http/request-body.ts";
 import { splitTarget } from "../http/request-path.ts";
 import { sendError, sendJson } from "../http/response.ts";
 import type { HeaderFilter } from "../http/stored-headers.ts";
-import { requireKey, requirePublic, type CallAddress } from "./addressing.ts";
+import { requirePublic, type CallAddress } from "./addressing.ts";
 import {
   joinRedelivery,
   missingKeyHeader,
   refuseCallOptions,
   VERIFIED,
   verifyDelivery,
+  withDeliveryKeys,
   type Delivery,
 } from "./deliveries.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
+import {
+  invokeRecord,
+  requireServerRules,
+  validateCall,
+  type InvokeRecord,
+  type ParsedCall,
+} from "./invoke-record.ts";
 import { refusalOf, sendResult } from "./outcome.ts";
 import { forwardCall } from "./partition-routing.ts";
 import { findEarlierAttempt, repetitionOf, sendUnknownOutcome, type Repetition } from "./repeated-calls.ts";
 import { checkRule, outputTypeOf, type OutputType } from "./restate-rules.ts";
-import { flowOfRequest, requireQueueing } from "./scopes.ts";
+import { flowOfRequest } from "./scopes.ts";
 import type { StreamReaders } from "./stream-readers.ts";
 import type { WaitingRequests } from "./waiting.ts";
 
@@ -68,8 +65,6 @@ export function hidesPrivate({ principal }: IngressContext): boolean {
   return principal !== undefined;
 }
 
-type InvokeRecord = Extract<RecordBody, { readonly kind: "invoke" }>;
-
 /** The header that passes the caller's name to the handler. */
 const PRINCIPAL_HEADER = "x-holdfast-principal";
 
@@ -82,16 +77,14 @@ export function handleCall(
   query: string,
 ): void {
   const { engine, settings } = context;
-  const { service, handler, key, mode } = address;
+  const { handler, mode } = address;
   requirePublic(address.row, handler);
-  if (handler.kind !== "plain") requireKey(service, key, settings.keyBytesMax);
   const isDelivery = handler.verifies === true;
   if (isDelivery) refuseCallOptions(req, address, query);
-  const flow = flowOfRequest(req, address.scope, query);
-  const idempotencyKey = isDelivery
-    ? undefined
-    : idempotencyKeyOf(req, address, settings.idempotencyKeyBytesMax);
-  const startAt = query === "" ? 0 : startOf(query, mode, engine.now());
+  const parsed = parseCall(req, address, query);
+  const { idempotencyKey } = parsed;
+  requireServerRules(parsed, settings);
+  const valid = validateCall(parsed, engine.now());
   // Compute this before routing, so that a rule change that keeps the request in this partition also counts in `propose`.
   const repetition = repetitionOf(engine, req);
   if (!isDelivery && forwardCall({ context, req, res }, address, { idempotencyKey })) return;
@@ -103,9 +96,7 @@ export function handleCall(
   const start = (body: Uint8Array, delivery?: Delivery): MaybePromise<void> => {
     const request = {
       idempotencyKey: idempotencyKey ?? delivery?.idempotencyKey,
-      startAt,
       body,
-      flow,
       depthMax: settings.jsonDepthMax,
       isRaw: handler.isRaw === true,
       isVerified: delivery !== undefined,
@@ -116,7 +107,11 @@ export function handleCall(
     if (delivery !== undefined && forwardCall({ context, req, res, body }, target, { ...request, delivery }))
       return;
     return andThen(prepareCall(caller, req, target, request), (prepared) => {
-      const record = invokeRecord(caller, req, target, request, prepared);
+      const keyed = delivery === undefined ? valid : withDeliveryKeys(valid, delivery);
+      const record = invokeRecord(engine, keyed, body, prepared, {
+        principal: caller.principal,
+        forwarded: req.forwarded,
+      });
       propose(context, res, address, isDelivery ? joinRedelivery(engine.tables, record) : record, repetition);
       // The record contains a copy.
       releaseBody(req, body);
@@ -136,6 +131,23 @@ export function handleCall(
   readBody(req, limit, accept, refuse);
 }
 
+function parseCall(req: HttpRequest, address: CallAddress, query: string): ParsedCall {
+  const { service, handler, key, mode } = address;
+  const idempotencyKey = handler.verifies === true ? undefined : idempotencyKeyOf(req, address);
+  const queue = req.headers[IngressHeader.queue];
+  return {
+    service,
+    handler: handler.name,
+    kind: handler.kind,
+    key,
+    mode,
+    flow: flowOfRequest(req, address.scope, query),
+    idempotencyKey,
+    delay: query === "" ? undefined : (new URLSearchParams(query).get("delay") ?? undefined),
+    queueing: typeof queue === "string" ? readQueueText(queue) : undefined,
+  };
+}
+
 function propose(
   context: IngressContext,
   res: HttpResponse,
@@ -153,9 +165,7 @@ function propose(
 
 type CallRequest = {
   readonly idempotencyKey: string | undefined;
-  readonly startAt: number;
   readonly body: Uint8Array;
-  readonly flow: FlowControl;
   readonly depthMax: number;
   /** If true, the body is opaque bytes. Otherwise it is an encoded value, even for a raw handler. */
   readonly isRaw?: boolean;
@@ -187,50 +197,6 @@ export function prepareCall(
   const digest =
     isRaw || engine.bodies.isLarge(cost) ? digestRequest(engine.tables, what, idempotencyKey) : undefined;
   return engine.bodies.runOrReject("prepareInput", body, { check, isRaw, headers, digest }, cost);
-}
-
-/** Propose the record in the same tick, because its ID can depend on the tables. */
-export function invokeRecord(
-  context: Pick<IngressContext, "engine" | "principal">,
-  req: Pick<HttpRequest, "headers" | "forwarded">,
-  address: CallAddress,
-  { idempotencyKey, startAt, body, flow }: CallRequest,
-  { input, digest }: PreparedInput,
-): InvokeRecord {
-  const { principal } = context;
-  const { service, handler, key } = address;
-  const target = { service, handler: handler.name, key, kind: handler.kind, ...flow };
-  const isRun = handler.kind === "run";
-  if (digest !== undefined) cacheDigest(input, digest);
-  const queue = req.headers[IngressHeader.queue];
-  const queued = typeof queue === "string" ? requireQueueing(readQueueText(queue)) : undefined;
-  const record: InvokeRecord = {
-    kind: "invoke",
-    id: context.engine.invocationIdFor({
-      service,
-      handler: handler.name,
-      key,
-      idempotencyKey,
-      principal,
-      scope: flow.scope,
-      isRun,
-      queueing: queued?.extras?.queueing,
-      request: req.forwarded?.requestId,
-    }),
-    target,
-    input,
-    // Also hash the body of a request that another server forwarded, because it may arrive again with the same ID.
-    inputHash:
-      idempotencyKey !== undefined
-        ? (digest?.jsonHash ?? hashJson(body))
-        : req.forwarded === undefined
-          ? 0
-          : (digest?.bytesHash ?? hashBytes(body)),
-    idempotencyKey,
-    startAt,
-    source: { kind: "ingress", id: principal ?? "" },
-  };
-  return queued === undefined ? record : { ...record, ...queued };
 }
 
 function call(
@@ -388,49 +354,15 @@ export function expiryHeader(engine: EngineAccess, id: string): string[] {
   return [IngressHeader.idempotencyExpires, new Date(Math.min(keptUntil, TIME_MAX)).toISOString()];
 }
 
-function idempotencyKeyOf(req: HttpRequest, address: CallAddress, bytesMax: number): string | undefined {
+function idempotencyKeyOf(req: HttpRequest, address: CallAddress): string | undefined {
   const { idempotencyHeader: named } = address.handler;
   const sent =
     (named === undefined ? undefined : req.headers[named]) ?? req.headers[IngressHeader.idempotencyKey];
   if (typeof sent !== "string" && named !== undefined) throw missingKeyHeader(named);
   if (typeof sent !== "string") return undefined;
-  refuseKeyOfRun(address.service, address.handler);
   // Node decodes header bytes as Latin-1, but the same key in a path is UTF-8.
   const key = decodeUtf8(Buffer.from(sent, "latin1"));
   if (key === undefined)
     throw new HoldfastError("idempotency-key-invalid", { reason: "it is not valid UTF-8" });
-  requireIdempotencyKey(key, bytesMax);
   return key;
-}
-
-/** Rejects an idempotency key for a workflow's `run`, which already runs once per key. */
-export function refuseKeyOfRun(service: string, { kind }: Pick<HandlerManifest, "kind">): void {
-  if (kind === "run") throw new HoldfastError("idempotency-key-not-allowed", { service });
-}
-
-export function requireIdempotencyKey(key: string, bytesMax: number): void {
-  if (key === "") throw new HoldfastError("idempotency-key-invalid", { reason: "it is empty" });
-  if (Buffer.byteLength(key) <= bytesMax) return;
-  const name = "ingress.idempotencyKeyBytesMax";
-  const reason = `it exceeds the limit ${name} of ${bytesMax} bytes`;
-  throw new HoldfastError("idempotency-key-invalid", { reason, name, limit: bytesMax });
-}
-
-/** Returns the start time that the query's `delay` specifies. 0 means now. */
-function startOf(query: string, mode: "call" | "send", now: number): number {
-  const delay = new URLSearchParams(query).get("delay");
-  if (delay === null) return 0;
-  if (mode === "call") {
-    throw new HoldfastError("delay-not-allowed", {
-      reason: "only sends support a delay, because a call waits for its result",
-    });
-  }
-  return startAfter(delay, now);
-}
-
-export function startAfter(delay: string, now: number): number {
-  const ms = parseDuration(delay);
-  if (ms === undefined || now + ms > TIME_MAX)
-    throw new HoldfastError("delay-invalid", { delay: delay.slice(0, 100) });
-  return ms === 0 ? 0 : now + ms;
 }

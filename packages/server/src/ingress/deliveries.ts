@@ -5,7 +5,7 @@
 
 import { createHash } from "node:crypto";
 
-import { hashBytes, runOf, type RecordBody, type Tables } from "@holdfast/engine";
+import { hashBytes, runOf, type Tables } from "@holdfast/engine";
 import {
   HoldfastError,
   IngressHeader,
@@ -20,8 +20,7 @@ import type { HttpRequest } from "../http/exchange.ts";
 import { readPath } from "../http/request-path.ts";
 import { headerFilter, type HeaderFilter } from "../http/stored-headers.ts";
 import { isPublic, type CallAddress } from "./addressing.ts";
-
-type InvokeRecord = Extract<RecordBody, { readonly kind: "invoke" }>;
+import type { InvokeRecord, ValidCall } from "./invoke-record.ts";
 
 /** The keys under which a genuine delivery is recorded. */
 export type Delivery = { readonly key: string; readonly idempotencyKey: string | undefined };
@@ -98,6 +97,10 @@ export async function verifyDelivery(
   const address = { service, handler: handler.name, key, isRun: false, request: forwarded?.requestId };
   const runKey = `${encodeURIComponent(key)}:${id ?? engine.invocationIdFor(address)}`;
   return { key: runKey, idempotencyKey: undefined };
+}
+
+export function withDeliveryKeys(call: ValidCall, { key, idempotencyKey }: Delivery): ValidCall {
+  return { ...call, target: { ...call.target, key }, idempotencyKey };
 }
 
 /** The ID becomes part of a key, so a long ID is replaced by its hash. */

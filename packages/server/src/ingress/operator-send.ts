@@ -5,23 +5,15 @@
  */
 
 import type { DocumentChange, InvocationSource, Outcome } from "@holdfast/engine";
-import { IngressHeader, type FlowControl, type SendResponse } from "@holdfast/protocol";
+import { readQueueText, type FlowControl, type SendResponse } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { placeRecord } from "../engine/remote-invocations.ts";
-import { findHandler, findService, requireKey } from "./addressing.ts";
-import {
-  invokeRecord,
-  prepareCall,
-  refusalFor,
-  refuseKeyOfRun,
-  requireIdempotencyKey,
-  sendResponse,
-  startAfter,
-} from "./call.ts";
+import { findHandler, findService } from "./addressing.ts";
+import { prepareCall, refusalFor, sendResponse } from "./call.ts";
 import { refuseUnsigned } from "./deliveries.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
-import { requireFlow } from "./scopes.ts";
+import { invokeRecord, requireServerRules, validateCall, type InvokeRecord } from "./invoke-record.ts";
 
 export type OperatorSend = FlowControl & {
   readonly service: string;
@@ -52,26 +44,18 @@ export async function operatorSend(
   const handler = findHandler(row, name);
   refuseUnsigned(handler);
   const isKeyed = handler.kind !== "plain";
-  if (isKeyed) requireKey(service, key ?? "", settings.keyBytesMax);
-  if (idempotencyKey !== undefined) {
-    refuseKeyOfRun(service, handler);
-    requireIdempotencyKey(idempotencyKey, settings.idempotencyKeyBytesMax);
-  }
   const address = { service, row, handler, key: isKeyed ? (key ?? "") : "", mode: "send" as const };
-  const startAt = delay === undefined ? 0 : startAfter(delay, engine.now());
+  const queueing = queue === undefined ? undefined : readQueueText(queue);
+  const parsed = { ...address, handler: name, kind: handler.kind, flow, idempotencyKey, delay, queueing };
+  requireServerRules(parsed, settings);
+  const call = validateCall(parsed, engine.now());
   const segments = [service, ...(isKeyed ? [address.key] : []), name, "send"];
   const context = { engine, principal: undefined, storedHeaders: () => [] };
-  const headers = { [IngressHeader.queue]: queue, "content-type": contentType };
+  const headers = { "content-type": contentType };
   const req = { headers, url: `/${segments.map(encodeURIComponent).join("/")}` };
-  const request = { idempotencyKey, startAt, body, flow: requireFlow(flow), depthMax: settings.jsonDepthMax };
+  const request = { idempotencyKey, body, depthMax: settings.jsonDepthMax };
   const prepared = prepareCall(context, req, address, request);
-  const record = invokeRecord(
-    context,
-    req,
-    address,
-    request,
-    prepared instanceof Promise ? await prepared : prepared,
-  );
+  const record = invokeRecord(engine, call, body, prepared instanceof Promise ? await prepared : prepared);
   const outcome = await (ofRow === undefined ? engine.propose(record) : proposeRow(engine, record, ofRow));
   if (!outcome.ok) throw refusalFor(outcome, record);
   return sendResponse(engine, record, outcome.detail);
@@ -79,7 +63,7 @@ export async function operatorSend(
 
 function proposeRow(
   engine: EngineAccess,
-  record: ReturnType<typeof invokeRecord>,
+  record: InvokeRecord,
   { source, documents, replyTo }: RowSend,
 ): Promise<Outcome> {
   const placed = placeRecord(engine.tables, { ...record, source }, { replyTo });

@@ -10,7 +10,6 @@ import {
   runOf,
   type Invocation,
   type PlacedCall,
-  type RecordBody,
   type Tables,
 } from "@holdfast/engine";
 import { HoldfastError, IngressHeader, MINUTE } from "@holdfast/protocol";
@@ -18,9 +17,8 @@ import { HoldfastError, IngressHeader, MINUTE } from "@holdfast/protocol";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import type { Forwarded, HttpRequest, HttpResponse } from "../http/exchange.ts";
 import { sendError } from "../http/response.ts";
+import type { InvokeRecord } from "./invoke-record.ts";
 import { requireRun, type PromiseAddress } from "./promises.ts";
-
-type InvokeRecord = Extract<RecordBody, { readonly kind: "invoke" }>;
 
 /** Added to the age of a request. It covers the time in transit and in queues, and the clock difference between leaders. */
 const MARGIN_MS = MINUTE;

@@ -5,8 +5,8 @@ import {
   flowProblem,
   HoldfastError,
   IngressHeader,
+  flowOption,
   type FlowControl,
-  type Queueing,
 } from "@holdfast/protocol";
 
 import type { HttpRequest } from "../http/exchange.ts";
@@ -18,17 +18,9 @@ export function requireFlow(flow: FlowControl): FlowControl {
   throw new HoldfastError("scope-invalid", { reason });
 }
 
-/** Converts parsed queue options to the extras of a call. Throws `queue-options-invalid` if `read` is an error message. */
-export function requireQueueing(read: Queueing | string | undefined): {
-  readonly extras?: { readonly queueing: Queueing };
-} {
-  if (typeof read === "string") throw new HoldfastError("queue-options-invalid", { reason: read });
-  return read === undefined ? {} : { extras: { queueing: read } };
-}
-
 /** Validates a scope, if there is one. */
 export function requireScope(scope: string | undefined): Pick<FlowControl, "scope"> {
-  return scope === undefined ? {} : requireFlow({ scope });
+  return scope === undefined ? {} : requireFlow(flowOption({ scope }));
 }
 
 /**
@@ -41,7 +33,5 @@ export function flowOfRequest(req: HttpRequest, scope: string | undefined, query
     typeof header === "string" ? header : query === "" ? null : new URLSearchParams(query).get("limit-key");
   if (scope === undefined && given === null) return {};
   const limitKey = given?.endsWith("/") === true ? given.slice(0, -1) : given;
-  return requireFlow(
-    flowOf({ scope, limitKey: limitKey === null || limitKey === "" ? undefined : limitKey }),
-  );
+  return flowOf({ scope, limitKey: limitKey === null || limitKey === "" ? undefined : limitKey });
 }

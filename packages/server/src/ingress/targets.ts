@@ -5,7 +5,8 @@ import { encodeValue, HoldfastError, parseInvocationId } from "@holdfast/protoco
 
 import { invalid, oneOf, readFields, required, text } from "../http/json-request.ts";
 import { findHandler, findService, requireKey } from "./addressing.ts";
-import { hidesPrivate, requireIdempotencyKey, type IngressContext } from "./call.ts";
+import { hidesPrivate, type IngressContext } from "./call.ts";
+import { requireIdempotencyKey } from "./invoke-record.ts";
 import { refusalOf } from "./outcome.ts";
 import { requireScope } from "./scopes.ts";
 

@@ -2,18 +2,18 @@
 
 import { isUtf8 } from "node:buffer";
 
-import { hasBegun, runOf, type RecordBody, type Tables } from "@holdfast/engine";
+import { hasBegun, runOf, type Tables } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { findHandler, findService, requireKey, type CallAddress } from "../ingress/addressing.ts";
-import { invokeRecord, prepareCall } from "../ingress/call.ts";
+import { prepareCall } from "../ingress/call.ts";
 import type { IngressSettings } from "../ingress/ingress-settings.ts";
+import { invokeRecord, validateCall, type InvokeRecord } from "../ingress/invoke-record.ts";
 import type { StoredSubscription } from "./stored.ts";
 import type { KafkaRecord } from "./topic-client.ts";
 
 export type RecordLimits = Pick<IngressSettings, "bodyBytesMax" | "keyBytesMax" | "jsonDepthMax">;
-export type InvokeRecord = Extract<RecordBody, { readonly kind: "invoke" }>;
 
 /** The codes of errors that the record did not cause. The record is retried until they are resolved. */
 export const TEMPORARY_CODES: ReadonlySet<string> = new Set([
@@ -75,17 +75,15 @@ export async function prepareRecord(
   const address = { service, row, handler, key, mode: "send" as const };
   const request = {
     idempotencyKey: undefined,
-    startAt: 0,
     isRaw: handler.isRaw === true,
     body,
-    flow: {},
     depthMax: limits.jsonDepthMax,
   };
-  const req = { headers: {}, url: "" };
+  const call = validateCall({ ...address, handler: name, kind: handler.kind, flow: {} }, engine.now());
   // A record has no content type, so the content type rules of Restate's SDKs do not apply to it.
   const prepared = await (row.usesRestateSdk
     ? engine.bodies.runOrReject("prepareInput", body, { check: undefined, headers, digest: undefined })
-    : prepareCall(context, req, address, request));
+    : prepareCall(context, { headers: {} }, address, request));
   return () => {
     const run = handler.kind === "run" ? runOf(engine.tables, { service, key }) : undefined;
     if (run !== undefined && (run.status !== "completed" || hasBegun(engine.tables, run)))
@@ -94,7 +92,7 @@ export async function prepareRecord(
       kind: "subscription",
       id: `${id}/${topic}/${record.partition}/${record.offset}`,
     } as const;
-    return { ...invokeRecord(context, req, address, request, prepared), source };
+    return { ...invokeRecord(engine, call, body, prepared), source };
   };
 }
 

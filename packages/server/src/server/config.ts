@@ -11,15 +11,18 @@ import {
   closestName,
   decodeText,
   HoldfastError,
-  durationAmbiguity,
-  parseDuration,
+  expectedNumber,
+  formatInvalid,
+  readNumber,
+  warnOfUnknownOptions,
   type LimitInfo,
+  type OptionNames,
 } from "@holdfast/protocol";
 
 import { readHttpUrl, readReceivers } from "../alerts/receivers.ts";
 import { excessReason } from "../base/strict-json.ts";
 import { readRestateEnvironment } from "./restate-environment.ts";
-import type { NumberSetting, Setting } from "./setting-kinds.ts";
+import type { Setting } from "./setting-kinds.ts";
 import { environmentName, settings, type SettingKey } from "./settings.ts";
 import { hostOf, originOf } from "./written-names.ts";
 
@@ -50,6 +53,8 @@ export type ConfigInput = {
   /** Settings by key. Values are strings or parsed JSON. */
   readonly arguments?: Readonly<Record<string, unknown>>;
 };
+
+const INPUT_OPTIONS: OptionNames<ConfigInput> = { file: true, environment: true, arguments: true };
 
 /** Environment variables that start with `HOLDFAST_` but are not server settings. */
 const OTHER_VARIABLES = new Set([
@@ -83,6 +88,7 @@ export function loadConfig(input: ConfigInput = {}): LoadedConfig {
     sources[key] = "default";
   }
   const warnings: string[] = [];
+  warnOfUnknownOptions(input, INPUT_OPTIONS, "loadConfig", (warning) => warnings.push(warning));
   const take = (source: ConfigSource, where: string, key: string, raw: unknown): void => {
     const setting = settingFor(key, where);
     values[key] = readValue(setting, key, raw, where);
@@ -215,7 +221,7 @@ function warningOfUnknown(name: string, known: readonly string[]): string {
 function readValue(setting: Setting, key: string, raw: unknown, where: string): unknown {
   const expected = (what: string): HoldfastError =>
     invalid(
-      `${where} sets "${key}" to ${setting.isSecret === true ? "an invalid value" : JSON.stringify(raw)}; expected ${what}`,
+      `${where} sets "${key}" to ${setting.isSecret === true ? "an invalid value" : formatInvalid(raw)}; expected ${what}`,
     );
   switch (setting.type) {
     case "text":
@@ -237,8 +243,7 @@ function readValue(setting: Setting, key: string, raw: unknown, where: string): 
     case "number": {
       const value = readNumber(setting, raw);
       if (value !== undefined) return value;
-      const ambiguity = setting.unit === "ms" ? durationAmbiguity(raw) : undefined;
-      throw expected(describeNumber(setting) + (ambiguity === undefined ? "" : `. ${ambiguity}`));
+      throw expected(expectedNumber(setting, raw));
     }
   }
 }
@@ -276,33 +281,6 @@ function doubtIn(setting: Setting, raw: unknown): string | undefined {
   if (unread === undefined) return undefined;
   const example = setting.of === "host" ? "api.example.com" : "https://app.example.com";
   return `${JSON.stringify(unread)}, which no request can match. Use the form "${example}"`;
-}
-
-function readNumber(setting: NumberSetting, raw: unknown): number | undefined {
-  let value = raw;
-  if (typeof raw === "string") {
-    const text = raw.trim();
-    value = /^\d+(\.\d+)?$/.test(text)
-      ? Number(text)
-      : setting.unit === "ms"
-        ? parseDuration(text)
-        : parseSize(setting, text);
-  }
-  if (typeof value !== "number" || !(value >= setting.min && value <= setting.max)) return undefined;
-  return value;
-}
-
-const SIZE_UNITS: Readonly<Record<string, number>> = { KiB: 1024, MiB: 1024 ** 2, GiB: 1024 ** 3 };
-
-function parseSize(setting: NumberSetting, text: string): number | undefined {
-  const match = setting.unit === "bytes" ? /^(\d+)\s*(KiB|MiB|GiB)$/.exec(text) : null;
-  return match === null ? undefined : Number(match[1]) * (SIZE_UNITS[match[2] ?? ""] ?? Number.NaN);
-}
-
-function describeNumber({ unit, min, max }: NumberSetting): string {
-  if (unit === "ms") return `a duration such as "10m", or a number of milliseconds (minimum ${min})`;
-  if (unit === "bytes") return `a size such as "10MiB", or a number of bytes (minimum ${min})`;
-  return `a number from ${min} to ${max}`;
 }
 
 /** Returns the response of `GET /limits`: every setting that imposes a limit. */

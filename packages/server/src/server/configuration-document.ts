@@ -19,6 +19,8 @@ Run \`holdfast config\` to see the effective value of each setting and where it 
 Write a duration with a unit, such as \`10m\` or \`3d\`. A number without a unit means milliseconds and produces a warning. You can write
 a size with a unit, such as \`10MiB\`. Write a list as comma-separated values or as a JSON array.
 
+Where a setting accepts \`Infinity\`, it means unlimited. In a JSON file, write it as a string. All other settings reject it.
+
 An unknown setting is an error, and the message suggests the closest match. An unknown \`HOLDFAST_…\` variable is ignored with a warning.
 However, a variable that differs from a setting by only one or two letters is treated as a typo and is an error. The server silently
 ignores the CLI's variables and the variables that Kubernetes sets for services.
@@ -47,7 +49,8 @@ export function configurationDocument(): string {
         ? `[${setting.code}](../errors.md#${setting.code})`
         : "";
     const meaning = setting.meaning.replaceAll(/docs\/([\w/#.-]+\w)/g, "[$&](../$1)");
-    text += `| \`${key}\` | ${showDefault(setting)} | ${meaning}. | ${error} | \`${environmentName(key)}\` |\n`;
+    const unlimited = "unlimited" in setting ? " Accepts `Infinity`." : "";
+    text += `| \`${key}\` | ${showDefault(setting)} | ${meaning}.${unlimited} | ${error} | \`${environmentName(key)}\` |\n`;
   }
   return text;
 }

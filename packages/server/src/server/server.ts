@@ -1,6 +1,6 @@
 /** Starts a server, which consists of an engine with its ingress and admin API. */
 
-import { HoldfastError } from "@holdfast/protocol";
+import { HoldfastError, warnOfUnknownOptions, type OptionNames } from "@holdfast/protocol";
 import { openDataDirectory } from "@holdfast/storage/data-directory";
 import { probeDisk } from "@holdfast/storage/internals";
 
@@ -29,6 +29,16 @@ import { closeServer, type Prepared, type RunningServer, type ServerOptions } fr
 import { adminHosts, serveEngine } from "./served-engine.ts";
 import { openTls } from "./tls-settings.ts";
 import { spanExporterOf } from "./tracing-settings.ts";
+
+const SERVER_OPTIONS: OptionNames<ServerOptions> = {
+  config: true,
+  services: true,
+  hadOtherCode: true,
+  partition: true,
+  onFailed: true,
+  onLog: true,
+  onWarning: true,
+};
 
 /**
  * Starts a server on its data directory. Fails if the directory is in use or damaged, if an address is in use, if the admin
@@ -126,6 +136,7 @@ export function prepare(options: ServerOptions): Prepared {
   // The supervisor of a partition has logged the warnings about the settings.
   const warn = options.partition === undefined ? log.warn : (): void => undefined;
   checkOpenAdmin(values, warn);
+  warnOfUnknownOptions(options, SERVER_OPTIONS, "startServer", warn);
   for (const text of config.warnings) warn(text);
   if (warning !== undefined) warn(warning);
   const authenticate = authenticationOf(values, systemClock, log.warn);

@@ -1,6 +1,6 @@
 /** The types of settings, and the functions that define a setting of each type. */
 
-import { DAY, HOUR, type ErrorCode } from "@holdfast/protocol";
+import { DAY, HOUR, UNLIMITED, type ErrorCode } from "@holdfast/protocol";
 
 export type SettingUnit = "bytes" | "ms" | "count";
 
@@ -16,6 +16,8 @@ export type NumberSetting = Common & {
   readonly unit: SettingUnit;
   readonly min: number;
   readonly max: number;
+  /** The value that stands for `Infinity`. Without it, `Infinity` is invalid. */
+  readonly unlimited?: number;
   /** The error that is returned when the limit is exceeded. Set only for limits on external input, not for tuning parameters. */
   readonly code?: ErrorCode;
 };
@@ -52,6 +54,11 @@ export function choice(defaultValue: string, choices: readonly string[], meaning
 
 export function secret<Kind extends Setting>(setting: Kind): Kind {
   return { ...setting, isSecret: true };
+}
+
+/** Lets a setting accept `Infinity`. */
+export function orUnlimited(setting: NumberSetting): NumberSetting {
+  return { ...setting, unlimited: UNLIMITED };
 }
 
 export function bytes(defaultValue: number, meaning: string, code?: ErrorCode): NumberSetting {

@@ -32,6 +32,7 @@ import {
   limit,
   duration,
   port,
+  orUnlimited,
   type Setting,
 } from "./setting-kinds.ts";
 
@@ -433,17 +434,20 @@ export const settings = {
     "Maximum size of a message between the engine and a handler",
     "message-too-large",
   ),
-  "session.attemptsMax": count(
-    engine.attemptsMax,
-    "Maximum number of concurrent attempts. Further attempts wait",
+  "session.attemptsMax": orUnlimited(
+    count(engine.attemptsMax, "Maximum number of concurrent attempts. Further attempts wait"),
   ),
-  "session.inactivityTimeout": duration(
-    fold.inactivityTimeoutMs,
-    "Time without a message after which the engine asks a handler to suspend",
+  "session.inactivityTimeout": orUnlimited(
+    duration(
+      fold.inactivityTimeoutMs,
+      "Time without a message after which the engine asks a handler to suspend",
+    ),
   ),
-  "session.abortTimeout": duration(
-    fold.abortTimeoutMs,
-    "How long the server waits after the inactivity timeout before it aborts the attempt. Unless you change this setting, a running step is not aborted",
+  "session.abortTimeout": orUnlimited(
+    duration(
+      fold.abortTimeoutMs,
+      "How long the server waits after the inactivity timeout before it aborts the attempt. Unless you change this setting, a running step is not aborted",
+    ),
   ),
   "session.drainTimeout": duration(
     5_000,
@@ -475,15 +479,16 @@ export const settings = {
     max: 100,
     meaning: "Factor by which the delay grows with each retry (exponential backoff)",
   },
-  "retry.maxInterval": duration(retry.maxIntervalMs, "Maximum delay between attempts"),
-  "retry.maxAttempts": count(
-    retry.maxAttempts,
-    "Number of attempts without progress after which retry.onMaxAttempts applies",
+  "retry.maxInterval": orUnlimited(duration(retry.maxIntervalMs, "Maximum delay between attempts")),
+  "retry.maxAttempts": orUnlimited(
+    count(retry.maxAttempts, "Number of attempts without progress after which retry.onMaxAttempts applies"),
   ),
-  "retry.crashesMax": count(
-    engine.crashesMax,
-    "Number of consecutive engine crashes after which an invocation is suspected of causing them, if it was running in each " +
-      "crash and finished no step",
+  "retry.crashesMax": orUnlimited(
+    count(
+      engine.crashesMax,
+      "Number of consecutive engine crashes after which an invocation is suspected of causing them, if it was running in each " +
+        "crash and finished no step",
+    ),
   ),
   "retry.onMaxAttempts": choice(
     retry.onMaxAttempts,
@@ -491,31 +496,37 @@ export const settings = {
     "Action after the last attempt: pause the invocation until it is resumed (pause), or fail it (kill)",
   ),
 
-  "retention.journal": duration(
-    fold.journalRetentionMs,
-    "Retention period of a completed invocation and its journal",
+  "retention.journal": orUnlimited(
+    duration(fold.journalRetentionMs, "Retention period of a completed invocation and its journal"),
   ),
-  "retention.idempotency": duration(
-    fold.idempotencyRetentionMs,
-    "Retention period of the result of a call with an idempotency key",
+  "retention.idempotency": orUnlimited(
+    duration(fold.idempotencyRetentionMs, "Retention period of the result of a call with an idempotency key"),
   ),
-  "retention.workflow": duration(
-    fold.workflowRetentionMs,
-    "Retention period of a workflow's result, state and promises. Also applies to promises that are settled before the workflow starts",
+  "retention.workflow": orUnlimited(
+    duration(
+      fold.workflowRetentionMs,
+      "Retention period of a workflow's result, state and promises. Also applies to promises that are settled before the workflow starts",
+    ),
   ),
-  "retention.streams": duration(
-    fold.streamRetentionMs,
-    "Retention period of a stream's items, unless a writer sets its own",
-    STREAM_RETENTION_MS_MIN,
+  "retention.streams": orUnlimited(
+    duration(
+      fold.streamRetentionMs,
+      "Retention period of a stream's items, unless a writer sets its own",
+      STREAM_RETENTION_MS_MIN,
+    ),
   ),
-  "retention.events": duration(
-    fold.eventRetentionMs,
-    "Period in which a later wait can receive an event, and in which an event with the same ID is a duplicate",
-    1_000,
+  "retention.events": orUnlimited(
+    duration(
+      fold.eventRetentionMs,
+      "Period in which a later wait can receive an event, and in which an event with the same ID is a duplicate",
+      1_000,
+    ),
   ),
-  "retention.diskBudgetBytes": bytes(
-    engine.diskBudgetBytes,
-    "Disk space for completed invocations. The oldest are removed first, except those that an idempotency key or a workflow still needs",
+  "retention.diskBudgetBytes": orUnlimited(
+    bytes(
+      engine.diskBudgetBytes,
+      "Disk space for completed invocations. The oldest are removed first, except those that an idempotency key or a workflow still needs",
+    ),
   ),
   "retention.interval": duration(
     RETENTION_INTERVAL_MS,
@@ -523,21 +534,21 @@ export const settings = {
     100,
   ),
 
-  "limits.journalEntriesMax": count(
-    fold.journalEntriesMax,
-    "Maximum number of entries in a journal. An invocation that exceeds it is paused",
-    "journal-too-long",
+  "limits.journalEntriesMax": orUnlimited(
+    count(
+      fold.journalEntriesMax,
+      "Maximum number of entries in a journal. An invocation that exceeds it is paused",
+      "journal-too-long",
+    ),
   ),
-  "limits.journalBytesMax": bytes(fold.journalBytesMax, "Maximum size of a journal", "journal-too-long"),
-  "limits.stateValueBytesMax": bytes(
-    fold.stateValueBytesMax,
-    "Maximum size of a state value",
-    "message-too-large",
+  "limits.journalBytesMax": orUnlimited(
+    bytes(fold.journalBytesMax, "Maximum size of a journal", "journal-too-long"),
   ),
-  "limits.stateBytesMax": bytes(
-    fold.stateBytesMax,
-    "Maximum total size of the state of one key",
-    "message-too-large",
+  "limits.stateValueBytesMax": orUnlimited(
+    bytes(fold.stateValueBytesMax, "Maximum size of a state value", "message-too-large"),
+  ),
+  "limits.stateBytesMax": orUnlimited(
+    bytes(fold.stateBytesMax, "Maximum total size of the state of one key", "message-too-large"),
   ),
   "limits.streamBytesMax": {
     ...bytes(
@@ -546,10 +557,8 @@ export const settings = {
     ),
     max: STREAM_BYTES_MAX,
   },
-  "limits.inboxMax": count(
-    fold.inboxMax,
-    "Maximum number of invocations that wait for one object key",
-    "overloaded",
+  "limits.inboxMax": orUnlimited(
+    count(fold.inboxMax, "Maximum number of invocations that wait for one object key", "overloaded"),
   ),
 } as const satisfies Record<string, Setting>;
 

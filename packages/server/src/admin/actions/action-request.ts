@@ -6,6 +6,7 @@ import {
   HoldfastError,
   isJsonObject,
   parseDuration,
+  ACTION_NAMES,
   type ActionFieldKinds,
   type ActionValues,
   type InvocationAction,
@@ -102,6 +103,7 @@ export function actionShape(
 }
 
 export function readAction(action: InvocationAction, body: unknown): ActionRequest {
+  oneOf(...ACTION_NAMES)(action, "action");
   const read = readFields(body, actionShape(action, "one"));
   const request: Record<string, unknown> = { action };
   for (const [name, { kind, isRequired = false }] of actionFields(action, "one")) {

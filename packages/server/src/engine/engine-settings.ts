@@ -1,0 +1,127 @@
+/** Validates the settings of every engine: a server's, an embedded one and a test engine. */
+
+import { defaultFoldSettings, type FoldSettings } from "@holdfast/engine";
+import {
+  eachDuration,
+  expectedNumber,
+  formatInvalid,
+  HoldfastError,
+  readNumber,
+  UNLIMITED,
+  type NumberRule,
+  type OptionNames,
+  type RetryPolicy,
+} from "@holdfast/protocol";
+
+import { PROTOCOL_VERSION_MAX, PROTOCOL_VERSION_MIN } from "../invoker/restate/protocol-versions.ts";
+import { defaultCheckpointThresholds, type CheckpointThresholds } from "../partition/checkpointer.ts";
+import { defaultEngineLimits, type EngineLimits } from "./engine-limits.ts";
+
+/** The settings as a program writes them. Each one that is absent has its default. */
+export type SettingOverrides = Partial<Omit<FoldSettings, "retryPolicy">> & {
+  readonly retryPolicy?: Partial<RetryPolicy>;
+};
+
+export type EngineSettings = {
+  readonly settings: Required<FoldSettings>;
+  readonly limits: EngineLimits;
+  readonly checkpoints: CheckpointThresholds;
+};
+
+type Rule = NumberRule | { readonly choices: readonly string[] } | Group;
+type Group = { readonly fields: Readonly<Record<string, Rule>> };
+
+function group<Values>(fields: Record<keyof Values, Rule>): Group {
+  return { fields };
+}
+
+const DURATION: NumberRule = { unit: "ms", min: 0, unlimited: UNLIMITED };
+const SIZE: NumberRule = { unit: "bytes", min: 0, unlimited: UNLIMITED };
+const COUNT: NumberRule = { unit: "count", min: 0, unlimited: UNLIMITED };
+
+/** The minimum is 1 where no invocation could run with 0. */
+const RULES = {
+  // The state machine gets `attemptsMax` from the limits.
+  settings: group<Omit<FoldSettings, "attemptsMax">>({
+    retryPolicy: group<RetryPolicy>({
+      initialIntervalMs: DURATION,
+      factor: COUNT,
+      maxIntervalMs: DURATION,
+      maxAttempts: COUNT,
+      onMaxAttempts: { choices: ["pause", "kill"] },
+    }),
+    ...eachDuration(() => DURATION),
+    journalEntriesMax: { ...COUNT, min: 1 },
+    journalBytesMax: { ...SIZE, min: 1 },
+    stateValueBytesMax: SIZE,
+    stateBytesMax: SIZE,
+    inboxMax: COUNT,
+    streamRetentionMs: DURATION,
+    streamBytesMax: SIZE,
+    eventRetentionMs: DURATION,
+    // The slice size is multiplied, and the product must be a safe integer.
+    sliceSize: { ...COUNT, unlimited: 2 ** 32 },
+    rejectionsMax: COUNT,
+    restateVersionMax: { unit: "count", min: PROTOCOL_VERSION_MIN, unlimited: PROTOCOL_VERSION_MAX },
+    edition: { unit: "count", min: 1 },
+  }),
+  limits: group<EngineLimits>({
+    batchBytesMax: SIZE,
+    pendingBytesMax: SIZE,
+    messageBytesMax: { ...SIZE, min: 1 },
+    attemptsMax: { ...COUNT, min: 1 },
+    journalBudgetBytes: SIZE,
+    diskBudgetBytes: SIZE,
+    crashesMax: COUNT,
+    crashHoldMs: DURATION,
+  }),
+  checkpoints: group<CheckpointThresholds>({ dirtyRows: COUNT, logBytes: SIZE, intervalMs: DURATION }),
+};
+
+export const SETTING_NAMES: OptionNames<EngineSettings> = {
+  settings: namesOf(RULES.settings),
+  limits: namesOf(RULES.limits),
+  checkpoints: namesOf(RULES.checkpoints),
+};
+
+function namesOf({ fields }: Group): OptionNames<Group["fields"]> {
+  return Object.fromEntries(
+    Object.entries(fields).map(([name, rule]) => [name, "fields" in rule ? namesOf(rule) : true]),
+  );
+}
+
+/** Returns complete settings that survive a round trip through JSON. Throws `config-invalid`. */
+export function readEngineSettings(raw: {
+  readonly [Name in keyof EngineSettings]?: unknown;
+}): EngineSettings {
+  return {
+    settings: read(RULES.settings, raw.settings, defaultFoldSettings, "settings"),
+    limits: read(RULES.limits, raw.limits, defaultEngineLimits, "limits"),
+    checkpoints: read(RULES.checkpoints, raw.checkpoints, defaultCheckpointThresholds, "checkpoints"),
+  } as EngineSettings;
+}
+
+function read(rule: Rule, raw: unknown, fallback: unknown, key: string): unknown {
+  if (raw === undefined || raw === null) return fallback;
+  const reject = (expected: string): never => {
+    const reason = `it is ${formatInvalid(raw)}; expected ${expected}`;
+    throw new HoldfastError(
+      "config-invalid",
+      { key, reason },
+      { hint: "Correct the setting, or omit it to use its default." },
+    );
+  };
+  if ("unit" in rule) return readNumber(rule, raw) ?? reject(expectedNumber(rule, raw));
+  if ("choices" in rule)
+    return rule.choices.find((choice) => choice === raw) ?? reject(`one of ${rule.choices.join(", ")}`);
+  // Programs write `settings: isTest && { … }`.
+  if (raw === false) return fallback;
+  if (typeof raw !== "object" || Array.isArray(raw)) return reject("an object");
+  const values = Object.fromEntries(
+    Object.entries(rule.fields).map(([name, field]) => [
+      name,
+      read(field, Reflect.get(raw, name), Reflect.get(fallback as object, name), `${key}.${name}`),
+    ]),
+  );
+  return { ...(fallback as object), ...values };
+}

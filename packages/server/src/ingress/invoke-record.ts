@@ -1,0 +1,132 @@
+/** Validates a call and builds its record. The ingress, operators, the outbox, Kafka and in-process clients all use it. */
+
+import { cacheDigest, hashBytes, hashJson, type RecordBody } from "@holdfast/engine";
+import {
+  HoldfastError,
+  parseDuration,
+  type FlowControl,
+  type HandlerKind,
+  type Queueing,
+} from "@holdfast/protocol";
+
+import { TIME_MAX } from "../base/clock.ts";
+import type { PreparedInput } from "../bodies/call-input.ts";
+import type { EngineAccess } from "../engine/engine-access.ts";
+import { requireKey } from "./addressing.ts";
+import type { IngressSettings } from "./ingress-settings.ts";
+import { requireFlow } from "./scopes.ts";
+
+export type InvokeRecord = Extract<RecordBody, { readonly kind: "invoke" }>;
+
+/** A call as its transport has parsed it. */
+export type ParsedCall = {
+  readonly service: string;
+  readonly handler: string;
+  readonly kind: HandlerKind;
+  readonly key: string;
+  readonly mode: "call" | "send";
+  readonly flow: FlowControl;
+  readonly idempotencyKey?: string | undefined;
+  readonly delay?: string | undefined;
+  /** The result of `readQueueOptions` or `readQueueText`, in which a string is an error message. */
+  readonly queueing?: Queueing | string | undefined;
+};
+
+export type ValidCall = {
+  readonly target: InvokeRecord["target"];
+  readonly idempotencyKey: string | undefined;
+  /** 0 means now. */
+  readonly startAt: number;
+  readonly queueing: Queueing | undefined;
+};
+
+export type KeyLimits = Pick<IngressSettings, "keyBytesMax" | "idempotencyKeyBytesMax">;
+
+/** Throws if no engine can run the call as the caller intends. */
+export function validateCall(call: ParsedCall, now: number): ValidCall {
+  const { service, handler, kind, key, idempotencyKey, delay, queueing } = call;
+  if (kind !== "plain") requireKey(service, key, Infinity);
+  const target = { service, handler, key, kind, ...requireFlow(call.flow) };
+  if (idempotencyKey !== undefined && kind !== "run") requireIdempotencyKey(idempotencyKey, Infinity);
+  const startAt = delay === undefined ? 0 : startAfter(delay, now);
+  if (typeof queueing === "string") throw new HoldfastError("queue-options-invalid", { reason: queueing });
+  return { target, idempotencyKey, startAt, queueing };
+}
+
+/** Throws if a server does not accept the call, although an engine could run it. In-process clients only warn about it. */
+export function requireServerRules(
+  { service, kind, key, mode, idempotencyKey, delay }: ParsedCall,
+  limits: KeyLimits,
+): void {
+  if (kind !== "plain") requireKey(service, key, limits.keyBytesMax);
+  if (idempotencyKey !== undefined) {
+    // A workflow already runs once per key.
+    if (kind === "run") throw new HoldfastError("idempotency-key-not-allowed", { service });
+    requireIdempotencyKey(idempotencyKey, limits.idempotencyKeyBytesMax);
+  }
+  if (delay !== undefined && mode === "call") {
+    throw new HoldfastError("delay-not-allowed", {
+      reason: "only sends support a delay, because a call waits for its result",
+    });
+  }
+}
+
+export function requireIdempotencyKey(key: string, bytesMax: number): void {
+  if (key === "") throw new HoldfastError("idempotency-key-invalid", { reason: "it is empty" });
+  if (Buffer.byteLength(key) <= bytesMax) return;
+  const name = "ingress.idempotencyKeyBytesMax";
+  const reason = `it exceeds the limit ${name} of ${bytesMax} bytes`;
+  throw new HoldfastError("idempotency-key-invalid", { reason, name, limit: bytesMax });
+}
+
+function startAfter(delay: string, now: number): number {
+  const ms = parseDuration(delay);
+  if (ms === undefined || now + ms > TIME_MAX)
+    throw new HoldfastError("delay-invalid", { delay: delay.slice(0, 100) });
+  return ms === 0 ? 0 : now + ms;
+}
+
+type Caller = {
+  readonly principal?: string | undefined;
+  /** Set if another server forwarded the request, which may therefore arrive again. */
+  readonly forwarded?: { readonly requestId?: string | undefined } | undefined;
+};
+
+/** Propose the record in the same tick, because its ID can depend on the tables. */
+export function invokeRecord(
+  engine: EngineAccess,
+  { target, idempotencyKey, startAt, queueing }: ValidCall,
+  body: Uint8Array,
+  { input, digest }: PreparedInput,
+  { principal, forwarded }: Caller = {},
+): InvokeRecord {
+  const { service, handler, key, scope, kind } = target;
+  if (digest !== undefined) cacheDigest(input, digest);
+  const record: InvokeRecord = {
+    kind: "invoke",
+    id: engine.invocationIdFor({
+      service,
+      handler,
+      key,
+      idempotencyKey,
+      principal,
+      scope,
+      isRun: kind === "run",
+      queueing,
+      request: forwarded?.requestId,
+    }),
+    target,
+    input,
+    // Also hash the body of a request that another server forwarded, because it may arrive again with the same ID.
+    inputHash:
+      idempotencyKey !== undefined
+        ? (digest?.jsonHash ?? hashJson(body))
+        : forwarded === undefined
+          ? 0
+          : (digest?.bytesHash ?? hashBytes(body)),
+    idempotencyKey,
+    startAt,
+    source: { kind: "ingress", id: principal ?? "" },
+  };
+  return queueing === undefined ? record : { ...record, extras: { queueing } };
+}
