@@ -1,12 +1,15 @@
 import {
   flowProblem,
   IngressHeader,
+  queueText,
+  readQueueOptions,
+  flowOption,
   type AnyHandlerRef,
   type FlowControl,
   type QueueOptions,
-  queueText,
-  readQueueOptions,
 } from "@holdfast/protocol";
+
+import { validated } from "./errors.ts";
 
 /** The arguments of a call, split into address, input and options. */
 export interface Address<Options> {
@@ -52,7 +55,7 @@ type Verb = "call" | "send";
 /** Returns the path of a call or send. `segments` are the segments of its address. */
 export function callPath(verb: Verb, segments: readonly string[], flow: FlowControl = {}): readonly string[] {
   const within = pathWithin(flow);
-  if (flow.scope !== undefined) return [...within, verb, ...segments];
+  if (within.length > 1) return [...within, verb, ...segments];
   return verb === "call" ? segments : [...segments, verb];
 }
 
@@ -60,7 +63,8 @@ export function callPath(verb: Verb, segments: readonly string[], flow: FlowCont
  * Returns the leading path segments, including the scope if there is one. Throws a TypeError if the scope or limit key is
  * invalid.
  */
-export function pathWithin(flow: FlowControl): readonly string[] {
+export function pathWithin(options: FlowControl): readonly string[] {
+  const flow = validated(() => flowOption(options));
   const problem = flowProblem(flow);
   if (problem !== undefined) throw new TypeError(`${problem}.`);
   return flow.scope === undefined ? ["restate"] : ["restate", "scope", flow.scope];
@@ -68,7 +72,7 @@ export function pathWithin(flow: FlowControl): readonly string[] {
 
 /** Returns the headers for the limit key and the queue options. Throws a TypeError if the queue options are invalid. */
 export function limitHeader(options: FlowControl & QueueOptions): Readonly<Record<string, string>> {
-  const { limitKey } = options;
+  const { limitKey } = validated(() => flowOption(options));
   const queue = queueTextOf(options);
   return {
     ...(limitKey === undefined ? {} : { [IngressHeader.limitKey]: limitKey }),

@@ -2,6 +2,15 @@
 import {
   IngressHeader,
   reasonText,
+  CANCEL_STREAM_OPTIONS,
+  durationOption,
+  EVENT_OPTIONS,
+  FLOW_OPTIONS,
+  identifierOption,
+  limitOption,
+  READ_STREAM_OPTIONS,
+  STREAM_TOKEN_OPTIONS,
+  warnOfUnknownOptions,
   type AnyHandlerRef,
   type ArgsOf,
   type Duration,
@@ -19,12 +28,14 @@ import {
   type IngressHealth,
   type OutputOfRef,
   type SendResponse,
+  type OptionNames,
 } from "@holdfast/protocol";
 
 import { defaultFetch } from "#default-fetch";
 
 import { addressOf, callPath, limitHeader } from "./address.ts";
 import { AdminClient } from "./admin/admin-client.ts";
+import { validated } from "./errors.ts";
 import { emitEvent, emitEvents } from "./events.ts";
 import { InvocationHandle, WorkflowHandle } from "./invocation-handle.ts";
 import {
@@ -98,6 +109,27 @@ export interface SendOptions extends CallOptions {
   readonly delay?: Duration;
 }
 
+const CONNECT_OPTIONS: OptionNames<ConnectOptions> = {
+  url: true,
+  adminUrl: true,
+  headers: true,
+  token: true,
+  adminToken: true,
+  reason: true,
+  fetch: true,
+  overloadRetries: true,
+  exactValues: true,
+};
+
+const CALL_OPTIONS: OptionNames<CallOptions> = {
+  ...FLOW_OPTIONS,
+  idempotencyKey: true,
+  headers: true,
+  signal: true,
+};
+
+const SEND_OPTIONS: OptionNames<SendOptions> = { ...CALL_OPTIONS, delay: true };
+
 const URL_DEFAULT = "http://localhost:8080";
 const ADMIN_URL_DEFAULT = "http://localhost:9070";
 
@@ -139,6 +171,7 @@ export class Client {
     ...args: [...ArgsOf<Ref>, options?: CallOptions]
   ): Promise<OutputOfRef<Ref>> {
     const { segments, input, options } = addressOf<CallOptions>(handler, args);
+    warnOfUnknownOptions(options, CALL_OPTIONS, "call");
     const value = await this.#transport.value(
       callPath("call", segments, options),
       requestOf(this.#transport, handler, input, options),
@@ -157,9 +190,10 @@ export class Client {
     ...args: [...ArgsOf<Ref>, options?: SendOptions]
   ): Promise<InvocationHandle<OutputOfRef<Ref>>> {
     const { segments, input, options } = addressOf<SendOptions>(handler, args);
+    warnOfUnknownOptions(options, SEND_OPTIONS, "send");
     const response = await this.#transport.json<SendResponse>(callPath("send", segments, options), {
       ...requestOf(this.#transport, handler, input, options),
-      query: { delay: delayOf(options) },
+      query: { delay: durationOption(options?.delay) },
     });
     return new InvocationHandle(this.#transport, this.admin, response);
   }
@@ -183,6 +217,7 @@ export class Client {
     key: string,
     flow: FlowControl & QueueOptions = {},
   ): WorkflowHandle<Ref> {
+    warnOfUnknownOptions(flow, FLOW_OPTIONS, "workflow");
     return new WorkflowHandle(this.#transport, workflow, key, flow);
   }
 
@@ -193,6 +228,7 @@ export class Client {
     name: Name,
     scope: Pick<FlowControl, "scope"> = {},
   ): PromiseHandle<PayloadOf<Ref, Name>["input"], PayloadOf<Ref, Name>["output"]> {
+    warnOfUnknownOptions(scope, { scope: true }, "promise");
     return new PromiseHandle(this.#transport, promisePath(workflow.service, key, name, scope));
   }
 
@@ -224,16 +260,19 @@ export class Client {
     name: string,
     options: ReadStreamOptions = {},
   ): AsyncGenerator<StreamEvent<Item>, void> {
+    warnOfUnknownOptions(options, READ_STREAM_OPTIONS, "stream");
     return readStream(this.#transport, name, options);
   }
 
   /** Returns a short-lived token with which a browser can read one stream, and optionally cancel its writers. */
   async streamToken(name: string, options: StreamTokenOptions = {}): Promise<string> {
+    warnOfUnknownOptions(options, STREAM_TOKEN_OPTIONS, "streamToken");
     return await createStreamToken(this.#transport, name, options);
   }
 
   /** Cancels the in-flight invocations that have written to a stream, or only the given one. Returns their number. */
   cancelStream(name: string, options: CancelStreamOptions = {}): Promise<number> {
+    warnOfUnknownOptions(options, CANCEL_STREAM_OPTIONS, "cancelStream");
     return cancelStream(this.#transport, name, options);
   }
 
@@ -247,6 +286,7 @@ export class Client {
     payload: NoInfer<Input>,
     options: SendEventOptions = {},
   ): Promise<EmitResponse> {
+    warnOfUnknownOptions(options, EVENT_OPTIONS, "emit");
     return await emitEvent(this.#transport, { ...options, event, payload });
   }
 
@@ -259,6 +299,7 @@ export class Client {
   async emitAll<Inputs extends readonly unknown[]>(
     events: readonly [...EventList<Inputs>],
   ): Promise<EmitResult[]> {
+    for (const event of events) warnOfUnknownOptions(event, EVENT_OPTIONS, "emitAll");
     return await emitEvents(this.#transport, events);
   }
 
@@ -269,21 +310,16 @@ export class Client {
   }
 }
 
-/** Formats the delay. A bare number means milliseconds, as it does in a handler. */
-function delayOf(options: SendOptions | undefined): string | undefined {
-  const delay: unknown = options?.delay ?? undefined;
-  return typeof delay === "number" ? `${Math.ceil(delay)}ms` : (delay as string | undefined);
-}
-
 /** Builds the request options that calls and sends share. */
 function requestOf(
   transport: Transport,
   handler: AnyHandlerRef,
   input: unknown,
-  options: CallOptions = {},
+  raw: CallOptions | undefined,
 ): RequestOptions {
+  const options = raw ?? {};
   const { headers, signal } = options;
-  const idempotencyKey = options.idempotencyKey ?? undefined;
+  const idempotencyKey = validated(() => identifierOption(options.idempotencyKey, "idempotencyKey"));
   const isRepeatable = idempotencyKey !== undefined;
   return {
     method: "POST",
@@ -307,10 +343,11 @@ async function accepted(response: Response): Promise<boolean> {
 
 /** Returns the same client as `connect(options).admin`. A bundle that uses only this function omits the ingress client. */
 export function connectAdmin(options: Omit<ConnectOptions, "url" | "token"> = {}): AdminClient {
+  warnOfUnknownOptions(options, CONNECT_OPTIONS, "connect");
   const admin = new AdminClient(
     transportTo(options.adminUrl ?? ADMIN_URL_DEFAULT, options.adminToken, options),
   );
-  return options.reason === undefined ? admin : admin.because(options.reason);
+  return options.reason === undefined || options.reason === null ? admin : admin.because(options.reason);
 }
 
 function transportTo(
@@ -320,11 +357,12 @@ function transportTo(
 ): Transport {
   const send = options.fetch ?? defaultFetch;
   if (typeof send !== "function") throw new TypeError("connect: fetch must be a function.");
-  const authorization = token === undefined ? {} : { authorization: `Bearer ${token.trim()}` };
+  const authorization =
+    token === undefined || token === null ? {} : { authorization: `Bearer ${token.trim()}` };
   return new Transport({
     servers: new Servers(urls, send),
     headers: { ...options.headers, ...authorization },
-    overloadRetries: options.overloadRetries,
+    overloadRetries: limitOption(options.overloadRetries, "connect: overloadRetries", "count", 0),
     values: options.exactValues === true ? EXACT_VALUES : DECODED_VALUES,
   });
 }

@@ -3,6 +3,7 @@ import {
   IngressHeader,
   MarkedError,
   markErrorClasses,
+  HoldfastError,
   type ErrorSource,
   type ProblemJson,
 } from "@holdfast/protocol";
@@ -140,4 +141,20 @@ export function problemIn(
 /** Decodes a value whose stored form is embedded in other JSON. */
 export function revive(stored: unknown, { decode }: ValueFormat = DECODED_VALUES): unknown {
   return decode(new TextEncoder().encode(JSON.stringify(stored)));
+}
+
+/** Throws the error that the server would have returned for the same event. */
+export function asClientError(error: unknown, source: "ingress" | "admin" = "ingress"): never {
+  if (!(error instanceof HoldfastError)) throw error;
+  const { message, code, status, hint, details } = error;
+  throw new HoldfastClientError(message, { code, status, hint, details, source });
+}
+
+/** Runs a validation that the client shares with the server, and reports a failure as the server would. */
+export function validated<Value>(read: () => Value, source?: "admin"): Value {
+  try {
+    return read();
+  } catch (error) {
+    return asClientError(error, source);
+  }
 }

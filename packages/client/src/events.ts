@@ -5,14 +5,13 @@ import {
   throwForEntry,
   validatePayload,
   type EncodedEvent,
-  HoldfastError,
   type EmitResponse,
   type EmitResult,
   type EventToSend,
 } from "@holdfast/protocol";
 
 import { pathWithin } from "./address.ts";
-import { HoldfastClientError } from "./errors.ts";
+import { asClientError } from "./errors.ts";
 import type { Transport } from "./transport.ts";
 
 /** The number of bytes that one call of `String.fromCharCode` takes as arguments. */
@@ -63,11 +62,4 @@ function toBase64(bytes: Uint8Array): string {
   for (let at = 0; at < bytes.length; at += CHUNK_BYTES)
     text += String.fromCharCode(...bytes.subarray(at, at + CHUNK_BYTES));
   return btoa(text);
-}
-
-/** Throws the error that the server would have returned for the same event. */
-function asClientError(error: unknown): never {
-  if (!(error instanceof HoldfastError)) throw error;
-  const { message, code, status, hint, details } = error;
-  throw new HoldfastClientError(message, { code, status, hint, details, source: "ingress" });
 }

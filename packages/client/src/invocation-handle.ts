@@ -1,5 +1,11 @@
 /** Handles for existing invocations and workflow runs. */
-import type { FlowControl, OutputOfRef, SendResponse, SubmitArgs } from "@holdfast/protocol";
+import {
+  warnOfUnknownOptions,
+  type FlowControl,
+  type OutputOfRef,
+  type SendResponse,
+  type SubmitArgs,
+} from "@holdfast/protocol";
 
 import { callPath, limitHeader, pathWithin } from "./address.ts";
 import type { AdminClient } from "./admin/admin-client.ts";
@@ -44,6 +50,7 @@ export class InvocationHandle<Output = unknown> {
 
   /** Waits for the result. Throws InvocationFailedError if the invocation failed. */
   async attach(options: AttachOptions = {}): Promise<Output> {
+    warnOfUnknownOptions(options, { signal: true }, "attach");
     const segments = ["restate", "invocation", this.invocationId, "attach"];
     return (await this.#transport.value(segments, { signal: options.signal })) as Output;
   }
@@ -92,6 +99,7 @@ export class WorkflowHandle<Ref extends AnyWorkflowRef> {
 
   /** Waits for the result. Throws InvocationFailedError if the workflow failed. */
   async attach(options: AttachOptions = {}): Promise<OutputOfRef<Ref>> {
+    warnOfUnknownOptions(options, { signal: true }, "attach");
     const value = await this.#transport.value(this.#segments("attach"), { signal: options.signal });
     return value as OutputOfRef<Ref>;
   }

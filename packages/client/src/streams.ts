@@ -3,6 +3,7 @@ import {
   decodeStreamEvent,
   STREAM_END_ID,
   STREAM_HEARTBEAT_MS,
+  durationOption,
   type AbortSignalLike,
   type CancelStreamOptions,
   type CancelStreamResponse,
@@ -148,7 +149,7 @@ export async function createStreamToken(
   name: string,
   { scope, expiresIn, cancel, invocationId: invocation }: StreamTokenOptions,
 ): Promise<string> {
-  const lifetime = typeof expiresIn === "number" ? `${Math.ceil(expiresIn)}ms` : expiresIn;
+  const lifetime = durationOption(expiresIn);
   const { token } = await transport.json<StreamTokenResponse>([...streamPath(name, scope), "token"], {
     method: "POST",
     query: { "expires-in": lifetime, cancel, invocation },

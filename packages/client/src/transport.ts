@@ -1,7 +1,7 @@
 /** Sends requests. Builds URLs and headers, and converts unsuccessful responses to errors. */
-import { requireRawBytes, stringifyExactJson, type AnyHandlerRef } from "@holdfast/protocol";
+import { requireRawBytes, stringifyExactJson, requestJson, type AnyHandlerRef } from "@holdfast/protocol";
 
-import { errorFromResponse } from "./errors.ts";
+import { errorFromResponse, validated } from "./errors.ts";
 import { retryOverloaded } from "./overload.ts";
 import type { Servers } from "./servers.ts";
 import { DECODED_VALUES, type ValueFormat } from "./value-format.ts";
@@ -68,7 +68,7 @@ export class Transport {
       method,
       headers,
       ...(body === undefined ? {} : { body: body as Uint8Array<ArrayBuffer> }),
-      ...(signal === undefined ? {} : { signal }),
+      ...(signal === undefined || signal === null ? {} : { signal }),
     };
     const path = pathOf(segments) + queryOf(request.query ?? {});
     const { servers, overloadRetries } = this.#options;
@@ -88,13 +88,13 @@ export class Transport {
   }
 
   /** Sends a JSON body and parses the JSON response. */
-  exchange<Body>(
+  async exchange<Body>(
     method: string,
     segments: readonly string[],
     body: object,
     query?: RequestOptions["query"],
   ): Promise<Body> {
-    const bytes = new TextEncoder().encode(stringifyExactJson(body));
+    const bytes = jsonBody(body);
     return this.json(segments, { method, body: bytes, ...(query === undefined ? {} : { query }) });
   }
 }
@@ -155,4 +155,10 @@ function queryOf(query: NonNullable<RequestOptions["query"]>): string {
  */
 export function utf8Header(text: string): string {
   return String.fromCharCode(...new TextEncoder().encode(text));
+}
+
+/** Encodes the body of an admin request. Throws `request-invalid` for a value that JSON would turn into null. */
+export function jsonBody(body: object): Uint8Array {
+  validated(() => requestJson(body), "admin");
+  return new TextEncoder().encode(stringifyExactJson(body));
 }

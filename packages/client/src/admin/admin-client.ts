@@ -47,7 +47,7 @@ import {
 import { queueTextOf } from "../address.ts";
 import { errorFromResponse, HoldfastClientError } from "../errors.ts";
 import { PromiseHandle } from "../promise-handle.ts";
-import { utf8Header, type Transport } from "../transport.ts";
+import { utf8Header, jsonBody, type Transport } from "../transport.ts";
 import { followChanges, type Change, type ChangeOptions } from "./changes.ts";
 import { handOver } from "./hand-over.ts";
 import { InvocationAdmin } from "./invocation-admin.ts";
@@ -272,7 +272,7 @@ export class AdminClient {
    * @example await admin.query({ query: "SELECT id FROM sys_invocation WHERE status = ?", parameters: ["paused"] });
    */
   async query(request: QueryRequest): Promise<QueryResponse> {
-    const body = new TextEncoder().encode(JSON.stringify(request));
+    const body = jsonBody(request);
     const response = await this.#transport.send(["query"], {
       method: "POST",
       body,

@@ -23,7 +23,7 @@ import type {
 } from "@holdfast/protocol";
 import { formatTagFilter } from "@holdfast/protocol";
 
-import type { RequestOptions, Transport } from "../transport.ts";
+import { jsonBody, type RequestOptions, type Transport } from "../transport.ts";
 import { itemsOf, type Listed } from "./listed.ts";
 import { streamOf } from "./response-body.ts";
 
@@ -251,7 +251,8 @@ export class InvocationAdmin implements ActionMethods {
 
   /** Applies one action to all matching invocations. Returns immediately. Use `bulkProgress` to track the action. */
   bulk(request: BulkRequest): Promise<BulkProgress> {
-    return this.#transport.exchange("POST", ["invocations", "bulk"], request);
+    const limit = request.limit === Infinity ? undefined : request.limit;
+    return this.#transport.exchange("POST", ["invocations", "bulk"], { ...request, limit });
   }
 
   /** Returns the progress of a bulk action. */
@@ -299,7 +300,7 @@ export class InvocationAdmin implements ActionMethods {
   ): Promise<ReadableStream<Uint8Array>> {
     const request = {
       method: "POST",
-      body: new TextEncoder().encode(JSON.stringify({ filter, ...options })),
+      body: jsonBody({ filter, ...options }),
       isRepeatable: true,
     };
     return streamOf(await this.#transport.send(["journals"], request));

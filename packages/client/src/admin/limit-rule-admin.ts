@@ -1,9 +1,10 @@
-import type {
-  LimitRuleInfo,
-  LimitRuleRequest,
-  LimitRuleUse,
-  PauseRequest,
-  ResumeResponse,
+import {
+  normalizeRule,
+  type LimitRuleInfo,
+  type LimitRuleRequest,
+  type LimitRuleUse,
+  type PauseRequest,
+  type ResumeResponse,
 } from "@holdfast/protocol";
 
 import type { Transport } from "../transport.ts";
@@ -30,7 +31,7 @@ export class LimitRuleAdmin {
    * @example await admin.limitRules.set({ handler: "mail/*", rate: "100/1s", burst: 20, concurrency: 20 });
    */
   set(rule: LimitRuleRequest): Promise<LimitRuleInfo> {
-    return this.#transport.exchange("PUT", ["limits", "rules"], rule);
+    return this.#transport.exchange("PUT", ["limits", "rules"], normalizeRule(rule));
   }
 
   /**

@@ -1,0 +1,65 @@
+import { connect } from "@holdfast/client";
+import { Holdfast, loadConfig, startServer } from "@holdfast/server";
+import { createTestEngine } from "@holdfast/server/testing";
+import { TemporaryDirectory } from "@holdfast/testkit";
+
+import { connectPartitions } from "./testing/partitions.ts";
+import { SETTING_PATHS, validationContract } from "./validation.contract.ts";
+
+function localOptions(services, settings) {
+  const options = { services, log: () => {} };
+  for (const [key, value] of Object.entries(settings)) {
+    const path = SETTING_PATHS[key].split(".");
+    path.slice(0, -1).reduce((parent, name) => (parent[name] ??= {}), options)[path.at(-1)] = value;
+  }
+  return options;
+}
+
+function localHost(client) {
+  return {
+    client,
+    engines: [client.engine],
+    schedules: client.schedules,
+    setRule: (pattern, rule) => client.setLimitRules({ [pattern]: rule }),
+  };
+}
+
+function remoteHost(client, servers) {
+  const { schedules, limitRules } = client.admin;
+  return {
+    client,
+    engines: servers.map(({ engine }) => engine),
+    schedules,
+    setRule: (pattern, rule) => limitRules.set({ pattern, ...rule }),
+  };
+}
+
+function resources(t) {
+  const opened = new AsyncDisposableStack();
+  t.after(() => opened.disposeAsync());
+  return opened;
+}
+
+validationContract("test engine", async (t, services, settings) =>
+  localHost(resources(t).use(await createTestEngine(localOptions(services, settings)))),
+);
+
+validationContract("embedded engine", async (t, services, settings) => {
+  const opened = resources(t);
+  const dir = opened.use(new TemporaryDirectory()).path;
+  return localHost(opened.use(await Holdfast.open({ dir, ...localOptions(services, settings) })));
+});
+
+validationContract("server", async (t, services, settings) => {
+  const opened = resources(t);
+  const data = opened.use(new TemporaryDirectory()).path;
+  const config = loadConfig({ arguments: { data, "ingress.port": 0, "admin.port": 0, ...settings } });
+  const server = await startServer({ config, services, onLog: () => {} });
+  opened.defer(() => server.close());
+  return remoteHost(connect({ url: server.ingressUrl, adminUrl: server.adminUrl }), [server]);
+});
+
+validationContract("two partitions", async (t, services, settings) => {
+  const { clients, servers } = await connectPartitions(t, services, { "partitions.count": 2, ...settings });
+  return remoteHost(clients[1], servers);
+});
