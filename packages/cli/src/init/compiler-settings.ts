@@ -15,6 +15,7 @@ export type CompilerSettings = {
   /** True if a .ts file can import Holdfast in a package without `"type": "module"`. */
   readonly importsFromCommonJs: boolean;
   readonly checksLibraries: boolean;
+  readonly checksJavaScript: boolean;
   readonly types: readonly string[] | undefined;
 };
 
@@ -55,6 +56,7 @@ export function readCompilerSettings(tsconfig: string, directory: string): Compi
       module !== ts.ModuleKind.Node18 &&
       !(emitsRequire && options.verbatimModuleSyntax === true),
     checksLibraries: options.skipLibCheck !== true,
+    checksJavaScript: options.checkJs === true,
     types: options.types,
   };
 }

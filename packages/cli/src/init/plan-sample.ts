@@ -1,8 +1,9 @@
 /** Chooses the paths, language and test runner of the sample, so that the project's build and tests keep passing. */
+import { existsSync } from "node:fs";
 import { join, posix } from "node:path";
 
 import type { ProjectInfo } from "./inspect-project.ts";
-import { readText } from "./project-directory.ts";
+import { ancestors, readText } from "./project-directory.ts";
 
 /** "other" is a runner for which there is no template, or one that cannot load the sample. */
 type Runner = "node" | "vitest" | "jest" | "bun" | "other";
@@ -15,6 +16,8 @@ export type SampleTest = {
   readonly specifier: string;
   /** The script that runs the test. It equals the project's `test` script if that script finds the test. */
   readonly script: string;
+  /** True if the test must opt out of the project's `checkJs`. */
+  readonly skipsTypeCheck?: boolean;
 };
 
 export type Sample = {
@@ -129,8 +132,12 @@ function nodeTest(project: ProjectInfo, services: string, runner: "node" | "othe
   const { compiler, isEmpty, manifest, scripts } = project;
   const { base, ext } = posix.parse(services);
   // Node requires the real extension in an import. If the project's compiler rejects that, the test is JavaScript.
+  // The tsconfig of an enclosing project may include a new subdirectory.
   const compiles =
-    compiler === undefined || (compiler.allowsTsImports && compiler.types?.includes("node") === true);
+    compiler === undefined
+      ? !TYPESCRIPT_FILE.test(ext) ||
+        !ancestors(project.directory).some((each) => existsSync(join(each, "tsconfig.json")))
+      : compiler.allowsTsImports && compiler.types?.includes("node") === true;
   // Another runner must not collect this test, so its name matches no common pattern.
   const path = `${withoutExtension(services)}.${runner === "node" ? "test" : "check"}${compiles ? ext : ".mjs"}`;
   const quiet =
@@ -140,6 +147,7 @@ function nodeTest(project: ProjectInfo, services: string, runner: "node" | "othe
     path,
     framework: "node:test",
     specifier: `./${base}`,
+    skipsTypeCheck: !compiles && compiler?.checksJavaScript === true,
     script: findsAll ? "node --test" : `node${quiet} --test ${path}`,
   };
 }

@@ -6,6 +6,7 @@ export const IGNORED = ["node_modules/", ".holdfast/", "holdfast-data/"] as cons
 
 export function servicesSource(sample: Sample): string {
   const type = sample.isTypeScript ? ": string" : "";
+  const doc = (name: string): string => (sample.isTypeScript ? "" : `/** @param {string} ${name} */\n`);
   return `${importLine(sample, "workflow", "holdfast")}
 // Runs once per key, for example "shop-42". After a crash, the workflow resumes
 // after its last completed step.
@@ -18,12 +19,12 @@ ${sample.usesRequire ? "exports." : "export const "}deploy = workflow("deploy", 
 
 // Your own code: call any API or database here. The functions can be async.
 
-function build(release${type}) {
+${doc("release")}function build(release${type}) {
   console.log(\`building \${release}\`);
   return \`image-of-\${release}\`;
 }
 
-function switchTraffic(image${type}) {
+${doc("image")}function switchTraffic(image${type}) {
   console.log(\`switching traffic to \${image}\`);
 }
 `;
@@ -35,7 +36,9 @@ export function testSource(sample: Sample): string {
     framework === "node:test"
       ? 'assert.equal(await release.attach(), "image-of-shop-42 is live");'
       : 'expect(await release.attach()).toBe("image-of-shop-42 is live");';
-  return `${testImports(sample)}
+  const header =
+    sample.test.skipsTypeCheck === true ? "// @ts-nocheck Node runs this file without the compiler.\n" : "";
+  return `${header}${testImports(sample)}
 ${importLine(sample, "deploy", specifier)}
 ${framework === "node:test" && sample.test.path.endsWith("ts") ? "void " : ""}test("a release goes live", async () => {
   const engine = await createTestEngine({ services: [deploy] });

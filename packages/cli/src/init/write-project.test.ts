@@ -149,3 +149,10 @@ test("the user's own services get no sample test", async (t) => {
   const { init } = project(t, { "src/services.ts": "import { service } from 'holdfast';" });
   assert.deepEqual((await init()).written, ["package.json", ".gitignore"]);
 });
+
+test("a compiler that rejects .ts imports does not check the sample test", async (t) => {
+  const { init, read } = project(t, tsconfig({ checkJs: true }));
+  await init();
+  assert.match(read("src/services.test.mjs"), /^\/\/ @ts-nocheck/);
+  assert.ok((await project(t, tsconfig({})).init("nested")).written.includes("src/services.test.mjs"));
+});

@@ -1,6 +1,6 @@
 /** Reads the table of supported runtimes from the documentation, and tests each of its cells with the installed package. */
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 
@@ -45,7 +45,7 @@ export async function packTarball(): Promise<string> {
 
 /** `directory` has the package and the AI SDK installed. `command` and `options` start the runtime. */
 export function testEntryPoints(
-  { embeds, serves }: Runtime,
+  { name, embeds, serves }: Runtime,
   directory: string,
   command: string,
   ...options: string[]
@@ -53,13 +53,25 @@ export function testEntryPoints(
   const program = readFileSync(join(ROOT, "examples/src/testing/runtime-features.mjs"), "utf8");
   writeFileSync(
     join(directory, "features.mjs"),
-    program.replaceAll(/@holdfast[\w/]+/g, (name) => INSTALLED_NAMES.get(name)),
+    program.replaceAll(/@holdfast[\w/]+/g, (each) => INSTALLED_NAMES.get(each)),
   );
   const environment = { DENO_NO_UPDATE_CHECK: "1", DO_NOT_TRACK: "1" };
   const run = (...args) => runProgram(command, [...options, ...args], { directory, environment });
   const passes = async (...args) => assert.match(await run("features.mjs", ...args), /^ok$/m);
 
   it("runs the test engine", () => passes("testing"));
+  if (name === "Node.js" && !serves)
+    it("runs the engines where `require` cannot load an ES module", async () => {
+      const required = readFileSync(join(directory, "features.mjs"), "utf8")
+        .replace(/import (\{[^}]*\}) from "holdfast"/, 'const $1 = require("holdfast")')
+        .replaceAll('import("holdfast', 'require("holdfast');
+      const prelude = 'const require = process.getBuiltinModule("module").createRequire(import.meta.url);';
+      const own = { directory: join(directory, "required") };
+      mkdirSync(own.directory);
+      writeFileSync(join(own.directory, "features.mjs"), prelude + required);
+      const args = ["--no-experimental-require-module", "features.mjs", embeds ? "embedded" : "testing"];
+      assert.match(await runProgram(command, args, own), /^ok$/m);
+    });
   it("runs the AI adapter", () => passes("ai"));
   it("serves handlers, and calls them with the client", async () => {
     const args = [
