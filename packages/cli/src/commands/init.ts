@@ -6,7 +6,7 @@ import { shownLine } from "@holdfast/protocol";
 import { defineCommand, type Command } from "../command.ts";
 import { formatSources } from "../init/format-sources.ts";
 import { inspectProject } from "../init/inspect-project.ts";
-import { install, installationsFor, nodePackage } from "../init/install-tools.ts";
+import { install, installationsFor, nodeInstruction, nodePackage } from "../init/install-tools.ts";
 import { addCommand, findPackageManager, runCommand } from "../init/package-commands.ts";
 import { planSample } from "../init/plan-sample.ts";
 import { writeProject } from "../init/write-project.ts";
@@ -73,6 +73,8 @@ export const init: Command = defineCommand({
         out.print(
           "The project's scripts now run on this Node version. If the project has native add-ons, rebuild them.",
         );
+      const instruction = nodeInstruction(manager, { platform, arch, nodeVersion });
+      if (instruction !== undefined) out.print(instruction);
       out.print("Next:");
       for (const [line, what] of next) out.print(`  ${line.padEnd(width)} ${what}`.trimEnd());
       out.print(`Add your own services to ${services}. The dev server reloads the file when you save it.`);

@@ -28,8 +28,23 @@ export function installationsFor(
 ): readonly Installation[] {
   const add = (kind: "dev" | "optional", packages: readonly string[]): readonly Installation[] =>
     packages.length === 0 ? [] : [{ packages, command: addCommand(manager, packages, kind) }];
-  const node = isNewEnough(machine.nodeVersion ?? "") ? [] : [nodePackage(machine)];
+  const node =
+    isNewEnough(machine.nodeVersion ?? "") || !canAddNode(manager, machine) ? [] : [nodePackage(machine)];
   return [...add("dev", missingTypes(project)), ...add("optional", node)];
+}
+
+/** Returns an instruction if the user must install a newer Node, because `init` cannot add one. */
+export function nodeInstruction(manager: PackageManager, machine: Machine): string | undefined {
+  if (isNewEnough(machine.nodeVersion ?? "") || canAddNode(manager, machine)) return undefined;
+  return `Install Node ${NODE_MIN.major}.${NODE_MIN.minor} or later, which the server requires. ${manager.name} cannot add it for one platform only.`;
+}
+
+/**
+ * Returns false if the manager would also install this platform's Node elsewhere, where it would break every script. The Node
+ * packages declare `os` as a string instead of a list. Modern Yarn then skips none of them, and pnpm not those for Windows.
+ */
+function canAddNode({ name, isModernYarn }: PackageManager, { platform }: Machine): boolean {
+  return !isModernYarn && !(name === "pnpm" && platform === "win32");
 }
 
 /** Never includes a declared package, because another version could break the project's build. */

@@ -17,23 +17,26 @@ const NAMES = Object.keys(MANAGERS) as readonly Name[];
 
 export type PackageManager = {
   readonly name: Name;
+  /** True for Yarn 2 and later. */
+  readonly isModernYarn: boolean;
   /** The options that the manager requires to add a package to the root of a workspace, if the project is one. */
   readonly rootOptions: readonly string[];
 };
 
 /** The project and its workspace take precedence over `userAgent`, which identifies the manager that started the CLI. */
 export function findPackageManager(directory: string, userAgent = ""): PackageManager {
+  const root = workspaceRoot(directory) ?? directory;
   const name =
     declaredIn(directory) ??
-    declaredIn(workspaceRoot(directory) ?? directory) ??
+    declaredIn(root) ??
     NAMES.find((each) => userAgent.startsWith(`${each}/`)) ??
     "npm";
-  if (!isWorkspaceRoot(directory)) return { name, rootOptions: [] };
+  const isModernYarn = name === "yarn" && /^__metadata:/m.test(readText(join(root, "yarn.lock")) ?? "");
+  const rootOptions: string[] = [];
   if (name === "pnpm" && existsSync(join(directory, "pnpm-workspace.yaml")))
-    return { name, rootOptions: ["--workspace-root"] };
-  const isYarn1 =
-    name === "yarn" && readText(join(directory, "yarn.lock"))?.includes("yarn lockfile v1") === true;
-  return { name, rootOptions: isYarn1 ? ["-W"] : [] };
+    rootOptions.push("--workspace-root");
+  if (name === "yarn" && !isModernYarn && isWorkspaceRoot(directory)) rootOptions.push("-W");
+  return { name, isModernYarn, rootOptions };
 }
 
 export function workspaceRoot(directory: string): string | undefined {

@@ -6,7 +6,8 @@ import { before, describe, it } from "node:test";
 
 import { Child, freePort, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { nodePackage } from "./install-tools.ts";
+import { installationsFor } from "./install-tools.ts";
+import { findPackageManager } from "./package-commands.ts";
 import { packTarball } from "./testing/runtimes.ts";
 
 const NEST = "new . --skip-git --skip-install --package-manager npm";
@@ -146,14 +147,12 @@ describe("`init` in an existing project", { timeout: 3_000_000 }, () => {
       using project = new Project();
       await project.run(`npm install --prefix . ${source}`, project.tools);
       const registry = (await project.run("npm config get registry")).trim();
-      const [otherNode, range] = nodePackage({ platform: "win32", arch: "arm64" }).split("@");
       const dependencies = { holdfast: `file:${tarball}` };
       project.write({
         "package.json": {
           private: true,
           workspaces: ["api"],
           dependencies,
-          optionalDependencies: { [otherNode]: range },
         },
         "api/package.json": { name: "api", version: "1.0.0", dependencies },
         // Yarn does not use npm's registry setting.
@@ -161,6 +160,10 @@ describe("`init` in an existing project", { timeout: 3_000_000 }, () => {
         ...files?.(registry),
       });
       await project.run(`${name} install`);
+      project.write({
+        "package.json": { ...project.manifest(), optionalDependencies: nodesOfOtherPlatforms(project) },
+      });
+      await project.run(`${name} install${name === "pnpm" ? " --no-frozen-lockfile" : ""}`);
       for (const path of ["api", "."]) {
         const { commands, installed } = await project.initialize(path);
         assert.equal(commands.dev, `${name} run dev`);
@@ -170,6 +173,14 @@ describe("`init` in an existing project", { timeout: 3_000_000 }, () => {
       await project.run("node_modules/.bin/tsc");
     });
 });
+
+/** Returns the dependencies that `init` would add on Windows and macOS machines with an old Node. */
+function nodesOfOtherPlatforms({ directory }: Project) {
+  const installations = ["win32", "darwin"].flatMap((platform) =>
+    installationsFor({}, findPackageManager(directory), { platform, arch: "arm64", nodeVersion: "20.19.0" }),
+  );
+  return Object.fromEntries(installations.map(({ packages }) => packages[0].split("@")));
+}
 
 async function followNestGuide(project: Project): Promise<void> {
   await using server = project.start("node_modules/.bin/holdfast serve --json");
