@@ -14,6 +14,7 @@ import { emptyCatches } from "./rules/empty-catches.ts";
 import { fileComments } from "./rules/file-comments.ts";
 import { fileNames } from "./rules/file-names.ts";
 import { folderLevels } from "./rules/folder-levels.ts";
+import { forms } from "./rules/forms.ts";
 import { declaredImports, importArrows } from "./rules/import-arrows.ts";
 import { importCycles } from "./rules/import-cycles.ts";
 import { lockHosts, lockPlatforms } from "./rules/lock-files.ts";
@@ -43,6 +44,7 @@ const rules: readonly Rule[] = [
   fileComments,
   starExports,
   emptyCatches,
+  forms,
   lockHosts,
   lockPlatforms,
   dependencyReasons,

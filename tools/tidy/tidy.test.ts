@@ -10,6 +10,7 @@ import { emptyCatches } from "./rules/empty-catches.ts";
 import { fileComments } from "./rules/file-comments.ts";
 import { fileNames } from "./rules/file-names.ts";
 import { folderLevels, levelsDocument } from "./rules/folder-levels.ts";
+import { forms } from "./rules/forms.ts";
 import { declaredImports, importArrows } from "./rules/import-arrows.ts";
 import { importCycles } from "./rules/import-cycles.ts";
 import { lockHosts, lockPlatforms } from "./rules/lock-files.ts";
@@ -482,4 +483,17 @@ describe("sizes", () => {
     rejects(sizes({ ...none, files: { [path]: 610 } }), file(500), "tools/tidy/ratchet.json:1");
     rejects(sizes({ ...none, functions: { "tools/gone.ts#run": 80 } }), file(1), "tools/tidy/ratchet.json:1");
   });
+});
+
+describe("forms", () => {
+  const path = "packages/console/src/a.tsx";
+  it("accepts one submit button", () =>
+    accepts(forms, { [path]: '<Form><button /><button type="button" /></Form>;' }));
+  for (const source of [
+    "<form />;",
+    "<dialog />;",
+    "event.submitter;",
+    "<Form><button />{a && <button />}</Form>;",
+  ])
+    it(`rejects ${source}`, () => rejects(forms, { [path]: source }, `${path}:1`));
 });

@@ -5,7 +5,7 @@ import { before, describe, test } from "node:test";
 import { until } from "@holdfast/testkit";
 
 import { IN_BROWSER } from "../../ui/src/testing/browser.ts";
-import { press, summary } from "../../ui/src/testing/tabs.ts";
+import { press, pressAndConfirm, summary } from "../../ui/src/testing/tabs.ts";
 import { ConsoleHarness, TOKEN, TOKENS } from "./testing/console-harness.ts";
 import { HOSTILE, sampleServices } from "./testing/sample-services.ts";
 
@@ -157,21 +157,19 @@ describe("the console", IN_BROWSER, () => {
     const { id } = await harness.find("deploy", "run");
     const page = await harness.open(`/invocations/${id}`);
     const form = page.getByRole("form", { name: "Promise: approval" });
-    await press(form, "Reject");
-    await form.getByText("Enter a reason").waitFor();
-    await press(form, "Resolve");
+    await press(form, "Resolve…");
     await form.getByText("Select a value.").waitFor();
     await press(form, "Edit as JSON");
     await form.getByLabel("Value").fill("yes");
-    await press(form, "Resolve");
+    await press(form, "Resolve…");
     await form.getByText("Invalid JSON").waitFor();
     await form.getByLabel("Value").fill('{"ok":"perhaps"}');
-    await press(form, "Resolve");
+    await pressAndConfirm(form, "Resolve");
     await form.getByText(/boolean/).waitFor();
     assert.notEqual((await harness.find("deploy", "run")).status, "completed");
     await press(form, "Edit as form");
     await form.getByLabel("true").check();
-    await press(form, "Resolve");
+    await pressAndConfirm(form, "Resolve");
     await summary(page, /^Succeeded after/);
   });
 

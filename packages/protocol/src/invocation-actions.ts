@@ -337,7 +337,19 @@ const INVOCATION_ACTIONS = {
       ["inv_1bcDe --delay 3d", "three days from now"],
       ["cleanup/remove", "start all delayed calls to a handler now, after confirmation"],
     ],
-    offers: [{ name: "Start now", statuses: ["scheduled"], look: "main", done: "Started." }],
+    offers: [
+      {
+        name: "Start now…",
+        statuses: ["scheduled"],
+        done: "Started.",
+        question: {
+          title: "Start this invocation now?",
+          text: "The handler runs immediately instead of at its scheduled time.",
+          yes: "Start now",
+          no: "Cancel",
+        },
+      },
+    ],
   },
   "complete-step": {
     title: "Set step result",
@@ -427,7 +439,17 @@ const INVOCATION_ACTIONS = {
       ["--tag customer=ada --resume -y", "move one customer's invocations to the latest deployment"],
     ],
     offers: [
-      { name: "Move to latest deployment", statuses: ["backing-off", "suspended", "paused"], done: "Moved." },
+      {
+        name: "Move to latest deployment…",
+        statuses: ["backing-off", "suspended", "paused"],
+        done: "Moved.",
+        question: {
+          title: "Move this invocation to the latest deployment?",
+          text: "If its journal is compatible, the invocation runs its remaining steps with the latest code.",
+          yes: "Move invocation",
+          no: "Cancel",
+        },
+      },
     ],
   },
 } as const satisfies Readonly<Record<string, ActionInfo>>;

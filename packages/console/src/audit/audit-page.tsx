@@ -2,7 +2,17 @@
 
 import type { AuditEntry, AuditFilter, Page as ListPage } from "@holdfast/client";
 import { auditActionText, counted } from "@holdfast/protocol";
-import { EmptyState, errorText, fieldOf, goTo, linkTo, Name, queryText, shownCount } from "@holdfast/ui";
+import {
+  EmptyState,
+  errorText,
+  fieldOf,
+  Form,
+  goTo,
+  linkTo,
+  Name,
+  queryText,
+  shownCount,
+} from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { Page } from "../frame/page.tsx";
@@ -75,13 +85,12 @@ function summaryOf(
 
 function Filters({ chosen }: { readonly chosen: AuditQuery }): JSX.Element {
   const submit = (event: SubmitEvent): void => {
-    event.preventDefault();
     const given = (name: string): string | undefined => fieldOf(event, name) || undefined;
     const since = given("since");
     goTo(PATH, { name: given("name"), contains: given("contains"), action: chosen.action, since });
   };
   return (
-    <form class="filters" onSubmit={submit}>
+    <Form class="filters" onSubmit={submit}>
       <input name="name" aria-label="User" placeholder="User" defaultValue={chosen.name} autocomplete="off" />
       <input
         name="contains"
@@ -100,7 +109,7 @@ function Filters({ chosen }: { readonly chosen: AuditQuery }): JSX.Element {
       </select>
       <button>Filter</button>
       {Object.keys(chosen).length > 0 && <a href={linkTo(PATH)}>Clear filters</a>}
-    </form>
+    </Form>
   );
 }
 

@@ -1,12 +1,15 @@
-/** A form that resolves a promise or awakeable with a value, or rejects it with a reason. */
+/** Resolves a promise or awakeable with a value, or rejects it with a reason. Both actions ask for confirmation. */
 import type { AdminClient, DecisionInfo } from "@holdfast/client";
 import { shownLine } from "@holdfast/protocol";
-import { fieldOf } from "@holdfast/ui";
+import { Form, Question, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
+import { useState } from "preact/hooks";
 
 import { useValueForm } from "../forms/value-form.tsx";
 import { useMay, useSession } from "../frame/session.ts";
+import { StoredValue } from "../parts/stored-value.tsx";
 import { Problem, useWork } from "../parts/use-work.tsx";
+import { previewOf } from "../parts/value-text.ts";
 
 type DecisionFormProps = {
   readonly decision: Pick<DecisionInfo, "promise" | "awakeable" | "schema">;
@@ -19,47 +22,93 @@ export function DecisionForm({ decision, workflow, onDone }: DecisionFormProps):
   const { admin } = useSession();
   const { promise, awakeable = "", schema } = decision;
   const value = useValueForm(schema === true ? undefined : schema, "Value");
-  const { isBusy, problem, submitting } = useWork();
+  const { isBusy, problem, perform } = useWork();
+  const { ask, dialog } = useConfirmation();
+  const [isRejecting, setIsRejecting] = useState(false);
   const mayAct = useMay("operator");
+  const name = shownLine(promise ?? awakeable);
+  const subject = promise === undefined ? "this awakeable" : name;
 
-  const submit = submitting(async (event) => {
-    const isRejected = event.submitter?.getAttribute("value") === "reject";
-    const reason = fieldOf(event, "reason");
-    if (isRejected && reason === "") throw new Error("Enter a reason. The handler receives it as an error.");
-    const given = isRejected ? undefined : value.read();
-    if (given === undefined && !isRejected) return;
-    const settling = settlingOf(admin, decision, workflow);
-    try {
-      const isFirst = await (given === undefined ? settling.reject(reason) : settling.resolve(given.value));
-      const done = `${isRejected ? "Rejected" : "Resolved"} ${promise ?? awakeable}.`;
-      onDone(
-        isFirst ? done : "This promise was already resolved or rejected. Its outcome cannot be changed.",
-      );
-    } catch (error) {
-      if (!value.refuse(error)) throw error;
-    }
-  });
+  const settle = (done: string, send: (settling: Settling) => Promise<boolean>): void =>
+    void perform(async () => {
+      try {
+        const isFirst = await send(settlingOf(admin, decision, workflow));
+        onDone(
+          isFirst
+            ? `${done} ${name}.`
+            : "This promise was already resolved or rejected. Its outcome cannot be changed.",
+        );
+      } catch (error) {
+        if (!value.refuse(error)) throw error;
+      }
+    });
+  const confirmValue = (): void => {
+    const entered = value.read();
+    if (entered === undefined) return;
+    ask({
+      title: `Resolve ${subject}?`,
+      text: `The handler continues ${entered.text === "" ? "without a value" : "with this value"}. You cannot change the outcome afterwards.`,
+      details: entered.text !== "" && <StoredValue label="Value" value={previewOf(entered.text)} />,
+      yes: "Resolve",
+      onYes: () => settle("Resolved", ({ resolve }) => resolve(entered.value)),
+    });
+  };
 
   if (!mayAct) return <p class="lead">You need the operator role to resolve or reject this promise.</p>;
   return (
-    <form class="decision" onSubmit={submit} aria-label={`Promise: ${shownLine(promise ?? awakeable)}`}>
-      {value.fields}
-      <div class="actions">
-        <button class="main" name="verb" value="resolve" disabled={isBusy}>
-          Resolve
-        </button>
-        <input
-          name="reason"
-          aria-label="Rejection reason"
-          placeholder="Rejection reason"
-          autocomplete="off"
+    <>
+      <Form class="decision" onSubmit={confirmValue} aria-label={`Promise: ${name}`}>
+        {value.fields}
+        <div class="actions">
+          <button class="main" disabled={isBusy}>
+            Resolve…
+          </button>
+          <button type="button" disabled={isBusy} onClick={() => setIsRejecting(true)}>
+            Reject…
+          </button>
+        </div>
+        <Problem text={problem} />
+      </Form>
+      {dialog}
+      {isRejecting && (
+        <Rejection
+          subject={subject}
+          onReject={(reason) => settle("Rejected", ({ reject }) => reject(reason))}
+          onEnd={() => setIsRejecting(false)}
         />
-        <button name="verb" value="reject" disabled={isBusy}>
-          Reject
-        </button>
-      </div>
-      <Problem text={problem} />
-    </form>
+      )}
+    </>
+  );
+}
+
+type RejectionProps = {
+  readonly subject: string;
+  readonly onReject: (reason: string) => void;
+  readonly onEnd: () => void;
+};
+
+function Rejection({ subject, onReject, onEnd }: RejectionProps): JSX.Element {
+  const [reason, setReason] = useState("");
+  return (
+    <Question
+      title={`Reject ${subject}?`}
+      yes="Reject"
+      no="Cancel"
+      isFinal
+      isPossible={reason !== ""}
+      onYes={() => onReject(reason)}
+      onEnd={onEnd}
+    >
+      <p>The handler receives the reason as an error. You cannot change the outcome afterwards.</p>
+      <label class="why-field">
+        Rejection reason
+        <input
+          required
+          autocomplete="off"
+          onInput={({ currentTarget }) => setReason(currentTarget.value.trim())}
+        />
+      </label>
+    </Question>
   );
 }
 

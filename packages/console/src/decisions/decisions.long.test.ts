@@ -7,7 +7,7 @@ import { until } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { press, summary } from "../../../ui/src/testing/tabs.ts";
+import { press, pressAndConfirm, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 
@@ -48,7 +48,7 @@ describe("decisions in the console", IN_BROWSER, () => {
       for (const summary of await page.locator(".decisions summary").all()) await summary.click();
       // Submit this form by name, because it fails validation. The other forms would settle their decisions, and the forms
       // can appear in any order.
-      await press(page.getByRole("form", { name: "Promise: approval" }), "Resolve");
+      await press(page.getByRole("form", { name: "Promise: approval" }), "Resolve…");
     });
   });
 
@@ -68,6 +68,8 @@ describe("decisions in the console", IN_BROWSER, () => {
     await form.getByRole("radiogroup", { name: "how" }).getByLabel("later").check();
     await form.getByLabel("hours").fill("3");
     await resolve.click();
+    await page.getByRole("dialog").getByText('"percent": 25').waitFor();
+    await press(page, "Resolve");
     await page.getByText("Resolved approval.").waitFor();
     await summary(page, /^3 promises are pending/); // The workflow is now waiting for its next promise.
     const { value } = await harness.holdfast.admin.promise("release", "shop@42", "approval");
@@ -85,20 +87,21 @@ describe("decisions in the console", IN_BROWSER, () => {
     await press(page, "anything");
     const form = page.getByRole("form", { name: "Promise: anything" });
     await form.getByLabel("Value").fill('{"$date":"2030-01-31T00:00:00.000Z"}');
-    await press(form, "Resolve");
+    await pressAndConfirm(form, "Resolve");
     await page.getByText("Resolved anything.").waitFor();
     const settled = await harness.holdfast.admin.promise("release", HOSTILE, "anything");
     assert.equal(settled.status, "resolved");
   });
 
-  test("an awakeable is resolved, or rejected with a reason that the handler receives", async () => {
+  test("Enter in the reason rejects an awakeable, and the handler receives the reason", async () => {
     const page = await harness.open("/decisions");
     await page.getByText(/^sign_1/).click();
     const form = page.getByRole("form", { name: /^Promise: sign_1/ });
-    await press(form, "Reject");
-    await form.getByText("Enter a reason").waitFor();
-    await form.getByLabel("Rejection reason").fill("not before Monday");
-    await press(form, "Reject");
+    await press(form, "Reject…");
+    // A reason is required, so this Enter does nothing.
+    await page.keyboard.press("Enter");
+    await page.keyboard.type("not before Monday");
+    await page.keyboard.press("Enter");
     await page.getByText(/^Rejected sign_1/).waitFor();
     await harness.reaches("ask", "person", ({ status }) => status === "completed");
     assert.match((await harness.find("ask", "person")).failure?.message ?? "", /not before Monday/);

@@ -4,9 +4,9 @@
  */
 import type { AdminClient, BulkProgress } from "@holdfast/client";
 import { counted, shownLine, tryAgain, type BulkRequest, type InvocationFilter } from "@holdfast/protocol";
-import { errorText, shownCount } from "@holdfast/ui";
+import { Dialog, DismissButton, errorText, shownCount } from "@holdfast/ui";
 import type { JSX } from "preact";
-import { useRef, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 
 import { useMay, useSession } from "../frame/session.ts";
 import { countedFilter } from "../parts/counted-filter.ts";
@@ -23,7 +23,7 @@ type TryAgainProps = {
 export function TryAgain({ filter, count, onDone }: TryAgainProps): JSX.Element {
   const { admin } = useSession();
   const mayAct = useMay("operator");
-  const dialog = useRef<HTMLDialogElement>(null);
+  const [isOpen, setIsOpen] = useState(false);
   const [plan, setPlan] = useState<readonly BulkProgress[]>();
   const [said, setSaid] = useState("");
   const [isBusy, setIsBusy] = useState(false);
@@ -33,16 +33,16 @@ export function TryAgain({ filter, count, onDone }: TryAgainProps): JSX.Element 
   const ask = async (): Promise<void> => {
     setPlan(undefined);
     setSaid("");
-    dialog.current?.showModal();
+    setIsOpen(true);
     try {
       setPlan(await runEach(admin, tryAgain(filter), { dryRun: true }));
     } catch (error) {
-      dialog.current?.close();
+      setIsOpen(false);
       setSaid(errorText(error));
     }
   };
   const perform = async (): Promise<void> => {
-    dialog.current?.close();
+    setIsOpen(false);
     setIsBusy(true);
     try {
       const onProgress = (done: number): void => setSaid(`${shownCount(done)} of ${shownCount(total)}…`);
@@ -64,26 +64,28 @@ export function TryAgain({ filter, count, onDone }: TryAgainProps): JSX.Element 
         </button>
       )}
       <span role="status">{said}</span>
-      <dialog ref={dialog} aria-label="Retry failed invocations">
-        <h2>{questionOf(plan, total)}</h2>
-        {resumes > 0 && <p>{counted(resumes, "retrying or paused invocation")} will resume immediately.</p>}
-        {restarts > 0 && (
-          <p>
-            {counted(restarts, "failed invocation")} will restart from the failed step on the latest
-            deployment.
-          </p>
-        )}
-        {plan !== undefined && <Reasons plan={plan} />}
-        {plan !== undefined && <Rest plan={plan} />}
-        <div class="actions">
-          {total > 0 && (
-            <button class="main" onClick={() => void perform()}>
-              Retry {shownCount(total)}
-            </button>
+      {isOpen && (
+        <Dialog isFinal onClose={() => setIsOpen(false)} aria-label="Retry failed invocations">
+          <h2>{questionOf(plan, total)}</h2>
+          {resumes > 0 && <p>{counted(resumes, "retrying or paused invocation")} will resume immediately.</p>}
+          {restarts > 0 && (
+            <p>
+              {counted(restarts, "failed invocation")} will restart from the failed step on the latest
+              deployment.
+            </p>
           )}
-          <button onClick={() => dialog.current?.close()}>{total > 0 ? "Cancel" : "Close"}</button>
-        </div>
-      </dialog>
+          {plan !== undefined && <Reasons plan={plan} />}
+          {plan !== undefined && <Rest plan={plan} />}
+          <div class="actions">
+            {total > 0 && (
+              <button class="main" onClick={() => void perform()}>
+                Retry {shownCount(total)}
+              </button>
+            )}
+            <DismissButton>{total > 0 ? "Cancel" : "Close"}</DismissButton>
+          </div>
+        </Dialog>
+      )}
     </div>
   );
 }

@@ -4,6 +4,7 @@ import { decodeValue, shownLine } from "@holdfast/protocol";
 import type { ComponentChildren, JSX } from "preact";
 import { useId, useMemo, useState } from "preact/hooks";
 
+import { textOf } from "../parts/value-text.ts";
 import { draftFor, EMPTY, placeIn, valueOf, type Draft, type Problems } from "./draft.ts";
 import { fieldOf, type Field, type NamedField } from "./field.ts";
 import { exampleOf } from "./schema-example.ts";
@@ -12,13 +13,16 @@ import { exampleOf } from "./schema-example.ts";
 const RADIOS_MAX = 4;
 const NO_PROBLEMS: Problems = new Map();
 
+/** A value, and its JSON for display. */
+type EnteredValue = { readonly value: unknown; readonly text: string };
+
 export type ValueForm = {
   readonly fields: JSX.Element;
   /**
    * Returns the value as a handler will receive it. If the value is invalid, shows the errors next to the fields and returns
    * undefined.
    */
-  readonly read: () => { readonly value: unknown } | undefined;
+  readonly read: () => EnteredValue | undefined;
   /** Shows the server's validation errors next to the fields. Returns false if `error` contains no validation errors. */
   readonly refuse: (error: unknown) => boolean;
 };
@@ -36,14 +40,14 @@ export function useValueForm(schema: unknown, label: string): ValueForm {
   const shownField = json === undefined ? field : asJson;
   const shownDraft = json === undefined ? draft : { text: json, parts: {} };
 
-  const read = (): { readonly value: unknown } | undefined => {
+  const read = (): EnteredValue | undefined => {
     const isRequired = field.kind !== "json";
     const found = valueOf(shownField, shownDraft, isRequired && json === undefined);
     setProblems(found.problems);
     if (found.problems.size > 0) return undefined;
     // Dates and similar values use the format that the ingress accepts: {"$date": "…"}.
-    const bytes = new TextEncoder().encode(found.value === undefined ? "" : JSON.stringify(found.value));
-    return { value: decodeValue(bytes) };
+    const text = textOf(found.value);
+    return { value: decodeValue(new TextEncoder().encode(text)), text };
   };
   const refuse = (error: unknown): boolean => {
     const found = error instanceof HoldfastClientError ? error.details["problems"] : undefined;

@@ -47,11 +47,7 @@ function jsonOf(text: string): unknown {
   return typedJson(text);
 }
 
-const FROM_FAILED: Restart = {
-  title: "Restart from the failed step?",
-  fromCommand: "failed",
-  isDirect: true,
-};
+const FROM_FAILED: Restart = { title: "Restart from the failed step?", fromCommand: "failed" };
 const FROM_INPUT: Restart = { title: "Restart from the beginning?", fromCommand: 0 };
 
 type ActionsProps = {
@@ -152,7 +148,7 @@ function Restarts({
     <>
       {result === "failure" && (
         <button class={restartedAs === undefined ? "main" : undefined} onClick={() => onRestart(FROM_FAILED)}>
-          Restart from failed step
+          Restart from failed step…
         </button>
       )}
       <button onClick={() => onRestart(FROM_INPUT)}>Restart…</button>

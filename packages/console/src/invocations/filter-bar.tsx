@@ -10,7 +10,7 @@ import {
   type FilterKind,
   type FilterName,
 } from "@holdfast/protocol";
-import { fieldOf, Name } from "@holdfast/ui";
+import { fieldOf, Form, Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -107,13 +107,12 @@ function wordFor(name: FilterName, value: string): string {
 
 function Find({ onFind }: { readonly onFind: (found: Filters) => void }): JSX.Element {
   const submit = (event: SubmitEvent): void => {
-    event.preventDefault();
     const text = fieldOf(event, "text");
     if (text !== "") onFind(text.startsWith("inv_") ? { idPrefix: text } : { key: text });
     (event.target as HTMLFormElement).reset();
   };
   return (
-    <form onSubmit={submit} role="search">
+    <Form onSubmit={submit} role="search">
       <input
         {...findField}
         name="text"
@@ -124,7 +123,7 @@ function Find({ onFind }: { readonly onFind: (found: Filters) => void }): JSX.El
         spellcheck={false}
       />
       <button>Search</button>
-    </form>
+    </Form>
   );
 }
 
@@ -140,7 +139,6 @@ function AddFilter({ services, onAdd }: AddFilterProps): JSX.Element {
   const choices = CHOICES[kind];
 
   const submit = (event: SubmitEvent): void => {
-    event.preventDefault();
     const value = fieldOf(event, "value");
     const wrong = checkedFilter(name, value, Date.now());
     setProblem(wrong);
@@ -150,7 +148,7 @@ function AddFilter({ services, onAdd }: AddFilterProps): JSX.Element {
   };
 
   return (
-    <form onSubmit={submit}>
+    <Form onSubmit={submit}>
       <select
         aria-label="Filter by"
         value={name}
@@ -196,6 +194,6 @@ function AddFilter({ services, onAdd }: AddFilterProps): JSX.Element {
       <span class="problem" id="filter-problem" role="alert">
         {problem}
       </span>
-    </form>
+    </Form>
   );
 }

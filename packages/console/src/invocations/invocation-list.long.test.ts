@@ -160,6 +160,7 @@ describe("many invocations in the console", IN_BROWSER, () => {
       "ascending",
     );
     await press(page, "Delete view: by <b>service</b>");
+    await press(page, "Delete view");
     await page.getByRole("link", { name: "by <b>service</b>" }).waitFor({ state: "detached" });
   });
 

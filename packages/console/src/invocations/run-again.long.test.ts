@@ -5,7 +5,7 @@ import { before, describe, test } from "node:test";
 import { service, TerminalError, workflow, type Servable } from "@holdfast/sdk";
 
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { press, summary } from "../../../ui/src/testing/tabs.ts";
+import { press, pressAndConfirm, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 
@@ -61,17 +61,17 @@ describe("restarts in the console", IN_BROWSER, () => {
       ],
       async (page, path) => {
         if (path.endsWith(ordered) && !path.includes("compare")) {
-          await press(page, "Restart from failed step");
+          await press(page, "Restart from failed step…");
           await page.getByText("Steps to repeat").waitFor();
         } else if (path.endsWith(ordered)) await page.locator(".compared summary").first().click();
       },
     );
   });
 
-  test("a failed workflow restarts from its failed step with one click", async () => {
+  test("a failed workflow restarts from its failed step", async () => {
     broken.delete("migrate");
     const page = await harness.open(`/invocations/${released}`);
-    await press(page, "Restart from failed step");
+    await pressAndConfirm(page, "Restart from failed step", "Restart");
     await summary(page, /^Succeeded after/);
     assert.deepEqual(Object.fromEntries(executed), {
       build: 1,
@@ -92,7 +92,7 @@ describe("restarts in the console", IN_BROWSER, () => {
 
   test("the steps that would be repeated are shown first, and the restart can be cancelled", async () => {
     const page = await harness.open(`/invocations/${ordered}`);
-    await press(page, "Restart from failed step");
+    await press(page, "Restart from failed step…");
     const dialog = page.getByRole("dialog", { name: "Restart from the failed step?" });
     await dialog.getByText("Step `charge` failed, and step `reserve` was undone.").waitFor();
     await press(dialog, "Cancel");

@@ -1,17 +1,26 @@
 /**
  * Restarts a completed invocation from its failed step, from the beginning, or from a chosen step, optionally with a
- * different input or step result. Asks for confirmation before repeating any work that succeeded.
+ * different input or step result. Shows the plan and asks for confirmation first.
  */
 import type { InvocationActionResponse, InvocationDetail, RestartPlan, RestartStep } from "@holdfast/client";
 import { capitalized, type InvocationActionRequest } from "@holdfast/protocol";
 import { shownLine } from "@holdfast/protocol";
-import { errorText, fieldOf, goTo, REASON_FIELD, ReasonField, shownCount } from "@holdfast/ui";
+import {
+  Dialog,
+  DismissButton,
+  fieldOf,
+  Form,
+  goTo,
+  REASON_FIELD,
+  ReasonField,
+  shownCount,
+} from "@holdfast/ui";
 import type { JSX } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 
 import { typedJson } from "../forms/typed-json.ts";
 import { useSession, withReason } from "../frame/session.ts";
-import { Problem } from "../parts/use-work.tsx";
+import { Problem, useWork } from "../parts/use-work.tsx";
 
 export type Restart = {
   /** The question shown as the dialog's title. */
@@ -21,8 +30,6 @@ export type Restart = {
   readonly result?: string;
   /** The input as JSON, for the operator to edit. */
   readonly input?: string;
-  /** If true, asks for confirmation only if the restart would repeat something that succeeded. */
-  readonly isDirect?: boolean;
 };
 
 type RestartOptions = Pick<InvocationActionRequest, "fromCommand" | "result" | "input">;
@@ -35,67 +42,51 @@ type RunAgainProps = {
 
 export function RunAgain({ detail: { id }, asked, onClose }: RunAgainProps): JSX.Element {
   const { admin } = useSession();
-  const dialog = useRef<HTMLDialogElement>(null);
   const [plan, setPlan] = useState<InvocationActionResponse>();
-  const [problem, setProblem] = useState<string>();
+  const { isBusy, problem, perform, submitting } = useWork();
   // The input determines which steps are kept, so after an edit the new plan is previewed before the restart.
-  const [isTyped, setIsTyped] = useState(false);
-  const { title, fromCommand, result, input, isDirect = false } = asked;
+  const [edits, setEdits] = useState(0);
+  const [previewedEdits, setPreviewedEdits] = useState(0);
+  const isTyped = edits > previewedEdits;
+  const { title, fromCommand, result, input } = asked;
 
-  const refused = (error: unknown): void => {
-    setProblem(errorText(error));
-    dialog.current?.showModal();
-  };
   const restart = async (options: RestartOptions, reason = ""): Promise<void> => {
     const { newInvocationId = id } = await withReason(admin, reason).invocations.restart(id, options);
     onClose();
     goTo(["invocations", newInvocationId]);
   };
   const showPlan = async (options: RestartOptions): Promise<void> => {
-    const response = await admin.invocations.restart(id, { ...options, dryRun: true });
-    setPlan(response);
-    setIsTyped(false);
-    if (!isDirect) return;
-    if (response.plan?.again.some(({ succeeded }) => succeeded) ?? true) dialog.current?.showModal();
-    else await restart(options);
+    setPlan(await admin.invocations.restart(id, { ...options, dryRun: true }));
+    setPreviewedEdits(edits);
   };
-  useEffect(() => {
-    if (!isDirect) dialog.current?.showModal();
-    showPlan({ fromCommand }).catch(refused);
-  }, []);
+  useLayoutEffect(() => void perform(() => showPlan({ fromCommand })), []);
 
-  const submit = (event: SubmitEvent): void => {
-    event.preventDefault();
-    try {
-      const options = optionsOf(asked, fieldOf(event, "edited"));
-      setProblem(undefined);
-      (isTyped ? showPlan(options) : restart(options, fieldOf(event, REASON_FIELD))).catch(refused);
-    } catch (error) {
-      setProblem(errorText(error));
-    }
-  };
+  const submit = submitting(async (event) => {
+    const options = optionsOf(asked, fieldOf(event, "edited"));
+    await (isTyped ? showPlan(options) : restart(options, fieldOf(event, REASON_FIELD)));
+  });
 
   return (
-    <dialog ref={dialog} aria-labelledby="run-again" onClose={onClose}>
-      <form class="run-again" onSubmit={submit}>
+    <Dialog isFinal aria-labelledby="run-again" onClose={onClose}>
+      <Form class="run-again" onSubmit={submit}>
         <h2 id="run-again">{title}</h2>
         <p>
           A restart creates a new invocation on the latest deployment. The original invocation is not changed.
         </p>
         {plan?.reason !== undefined && <p>{sentenceFrom(shownLine(plan.reason))}</p>}
         {result !== undefined && <Edited what="Result" before={result} />}
-        {input !== undefined && <Edited what="Input" before={input} onInput={() => setIsTyped(true)} />}
+        {input !== undefined && <Edited what="Input" before={input} onInput={() => setEdits(edits + 1)} />}
         <Plan plan={plan?.plan} />
         <ReasonField />
         <Problem text={problem} />
         <div class="actions">
-          <button class="main">{isTyped ? "Preview" : "Restart"}</button>
-          <button type="button" onClick={() => dialog.current?.close()}>
-            Cancel
+          <button class="main" disabled={isBusy}>
+            {isTyped ? "Preview" : "Restart"}
           </button>
+          <DismissButton>Cancel</DismissButton>
         </div>
-      </form>
-    </dialog>
+      </Form>
+    </Dialog>
   );
 }
 
@@ -116,7 +107,7 @@ function Edited({ what, before, onInput }: EditedProps): JSX.Element {
   return (
     <label>
       {what} <span>as JSON</span>
-      <textarea name="edited" rows={6} spellcheck={false} defaultValue={before} onInput={onInput} />
+      <textarea name="edited" autofocus rows={6} spellcheck={false} defaultValue={before} onInput={onInput} />
     </label>
   );
 }

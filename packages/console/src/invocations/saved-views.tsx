@@ -1,6 +1,6 @@
 /** Saved views of the list: the built-in ones, and named views that are stored in this browser. */
 import { OPEN_STATUSES } from "@holdfast/protocol";
-import { fieldOf, linkTo, Name } from "@holdfast/ui";
+import { fieldOf, Form, linkTo, Name, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -20,14 +20,21 @@ const EVERYONES: readonly View[] = [
 export function Views({ list }: { readonly list: ListQuery }): JSX.Element {
   const [own, setOwn] = useState(storedViews);
   const [isNaming, setIsNaming] = useState(false);
+  const { ask, dialog } = useConfirmation();
   const keep = (views: readonly View[]): void => {
     localStorage.setItem(STORED_AS, JSON.stringify(views));
     setOwn(views);
   };
+  const remove = (view: View): void =>
+    ask({
+      title: `Delete the view ${view.name}?`,
+      text: "The saved filters are deleted from this browser. No invocations are affected.",
+      yes: "Delete view",
+      onYes: () => keep(own.filter((each) => each !== view)),
+    });
   const shown = textOf(writeListQuery({ ...list, cursor: undefined }));
   const isKept = [...EVERYONES, ...own].some(({ query }) => textOf(query) === shown);
   const save = (event: SubmitEvent): void => {
-    event.preventDefault();
     const name = fieldOf(event, "name");
     if (name === "") return;
     const query = JSON.parse(shown) as View["query"];
@@ -45,21 +52,18 @@ export function Views({ list }: { readonly list: ListQuery }): JSX.Element {
         {own.map((view) => (
           <li key={`own ${view.name}`}>
             <ViewLink view={view} shown={shown} />
-            <button
-              class="plain"
-              aria-label={`Delete view: ${view.name}`}
-              onClick={() => keep(own.filter((each) => each !== view))}
-            >
+            <button class="plain" aria-label={`Delete view: ${view.name}`} onClick={() => remove(view)}>
               ×
             </button>
           </li>
         ))}
       </ul>
+      {dialog}
       {isNaming && (
-        <form onSubmit={save}>
+        <Form onSubmit={save}>
           <input name="name" type="text" aria-label="View name" autocomplete="off" ref={focus} />
           <button>Save</button>
-        </form>
+        </Form>
       )}
       {!isKept && !isNaming && (
         <button class="plain" onClick={() => setIsNaming(true)}>

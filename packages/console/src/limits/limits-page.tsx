@@ -1,7 +1,7 @@
 /** Lists the concurrency and rate limit rules, with the number of running and waiting invocations under each. */
 import type { LimitRuleUse } from "@holdfast/client";
 import { counted, ruleText } from "@holdfast/protocol";
-import { EmptyState, linkTo, shownCount, StateMark } from "@holdfast/ui";
+import { EmptyState, Form, linkTo, shownCount, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -139,7 +139,7 @@ function Rule({ rule, onEdit, onDone }: RuleProps): JSX.Element {
           )}
         </span>
         {onEdit !== undefined && (
-          <form onSubmit={resume}>
+          <Form onSubmit={resume}>
             {isPause && (
               <button class="main" disabled={isBusy} aria-label={`Resume ${name}`}>
                 Resume
@@ -148,7 +148,7 @@ function Rule({ rule, onEdit, onDone }: RuleProps): JSX.Element {
             <button type="button" onClick={onEdit} aria-label={`Edit rule ${name}`}>
               Edit…
             </button>
-          </form>
+          </Form>
         )}
       </div>
       {description !== undefined && (

@@ -6,7 +6,7 @@ import { service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { press, summary } from "../../../ui/src/testing/tabs.ts";
+import { press, pressAndConfirm, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 
@@ -53,7 +53,7 @@ describe("limits in the console", IN_BROWSER, () => {
     await until(async () => (await limitRules.list())[0]?.concurrency === 3, "the change");
     await summary(page, "No invocations are waiting for a limit");
     await press(page, "Edit rule tenant-1");
-    await press(page, "Remove rule");
+    await pressAndConfirm(page, "Remove rule");
     await summary(page, "No limit rules");
   });
 

@@ -1,6 +1,6 @@
 /** A form that pauses a service, handler, key or scope. The reason is shown on every invocation that the pause blocks. */
 import { HANDLER_RULE } from "@holdfast/protocol";
-import { fieldOf } from "@holdfast/ui";
+import { fieldOf, Form } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { useSession, withReason } from "../frame/session.ts";
@@ -24,7 +24,7 @@ export function PauseForm({ service, onDone, onLeave }: PauseFormProps): JSX.Ele
     onDone(`${rule.handler ?? rule.pattern} is paused.`);
   });
   return (
-    <form class="panel" aria-label="Pause calls" onSubmit={submit}>
+    <Form class="panel" aria-label="Pause calls" onSubmit={submit}>
       <p>No new attempts start. Running handlers finish their current steps, and no work is lost.</p>
       {service === undefined && <NameFields />}
       <label>
@@ -44,6 +44,6 @@ export function PauseForm({ service, onDone, onLeave }: PauseFormProps): JSX.Ele
         </button>
       </div>
       <Problem text={problem} />
-    </form>
+    </Form>
   );
 }

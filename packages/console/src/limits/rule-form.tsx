@@ -4,7 +4,7 @@
  */
 import { HoldfastClientError, type LimitRuleInfo, type LimitRuleOptions } from "@holdfast/client";
 import { ruleText, shownPattern } from "@holdfast/protocol";
-import { fieldOf } from "@holdfast/ui";
+import { fieldOf, Form, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -23,15 +23,16 @@ export function RuleForm({ rule: first, onDone, onLeave }: RuleFormProps): JSX.E
   const { admin } = useSession();
   /** The rule as last read from the server. */
   const [rule, setRule] = useState(first);
-  const { isBusy, problem, submitting } = useWork();
+  const { isBusy, problem, perform, submitting } = useWork();
+  const { ask, dialog } = useConfirmation();
 
-  const submit = submitting(async (event) => {
-    const isRemoved = event.submitter?.getAttribute("value") === "remove";
-    const pattern = first?.pattern ?? nameIn(event);
+  /** Saves the rule, or removes it if `options` is undefined. */
+  const apply = async (pattern: string, options?: ReturnType<typeof ruleIn>): Promise<void> => {
+    const isRemoved = options === undefined;
     const expectedVersion = rule?.version ?? 0;
     try {
       if (isRemoved) await admin.limitRules.delete(pattern, { expectedVersion });
-      else await admin.limitRules.set({ ...ruleIn(event, rule), pattern, expectedVersion });
+      else await admin.limitRules.set({ ...options, pattern, expectedVersion });
       onDone(`${isRemoved ? "Removed" : "Saved"} rule ${shownPattern(pattern)}.`);
     } catch (error) {
       const isConflict = error instanceof HoldfastClientError && error.code === "limit-rule-conflict";
@@ -40,30 +41,41 @@ export function RuleForm({ rule: first, onDone, onLeave }: RuleFormProps): JSX.E
       setRule(present);
       throw new Error(conflictWith(present), { cause: error });
     }
-  });
+  };
+  const submit = submitting((event) => apply(first?.pattern ?? nameIn(event), ruleIn(event, rule)));
+  const remove = ({ pattern }: LimitRuleInfo): void =>
+    ask({
+      title: `Remove the rule ${shownPattern(pattern)}?`,
+      text: "Calls that are waiting only for this rule start immediately.",
+      yes: "Remove rule",
+      onYes: () => void perform(() => apply(pattern)),
+    });
   return (
-    <form
-      class="panel"
-      aria-label={first === undefined ? "Add a rule" : `Edit rule ${shownPattern(first.pattern)}`}
-      onSubmit={submit}
-    >
-      {first === undefined && <h2>Add a rule</h2>}
-      <Fields rule={first} />
-      <div class="actions">
-        <button class="main" disabled={isBusy}>
-          Save
-        </button>
-        {first !== undefined && (
-          <button class="final" name="verb" value="remove" disabled={isBusy}>
-            Remove rule
+    <>
+      <Form
+        class="panel"
+        aria-label={first === undefined ? "Add a rule" : `Edit rule ${shownPattern(first.pattern)}`}
+        onSubmit={submit}
+      >
+        {first === undefined && <h2>Add a rule</h2>}
+        <Fields rule={first} />
+        <div class="actions">
+          <button class="main" disabled={isBusy}>
+            Save
           </button>
-        )}
-        <button type="button" onClick={onLeave}>
-          Cancel
-        </button>
-      </div>
-      <Problem text={problem} />
-    </form>
+          {first !== undefined && (
+            <button class="final" type="button" disabled={isBusy} onClick={() => remove(first)}>
+              Remove rule…
+            </button>
+          )}
+          <button type="button" onClick={onLeave}>
+            Cancel
+          </button>
+        </div>
+        <Problem text={problem} />
+      </Form>
+      {dialog}
+    </>
   );
 }
 

@@ -3,14 +3,14 @@
  * edited value.
  */
 import { HoldfastClientError, type StateInfo } from "@holdfast/client";
-import { fieldOf, Name } from "@holdfast/ui";
+import { fieldOf, Form, Name, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { typedJson } from "../forms/typed-json.ts";
 import { StoredValue } from "../parts/stored-value.tsx";
 import { Problem, useWork } from "../parts/use-work.tsx";
-import { previewOf, textOf } from "./state-text.ts";
+import { previewOf, textOf } from "../parts/value-text.ts";
 
 type Change = { readonly entries?: Readonly<Record<string, unknown>>; readonly remove?: readonly string[] };
 
@@ -26,10 +26,10 @@ type EntryEditorProps = {
 export function EntryEditor({ state, entry, save, read, onDone }: EntryEditorProps): JSX.Element {
   /** The server's current state, after a version conflict. */
   const [theirs, setTheirs] = useState<StateInfo>();
-  const { isBusy, problem, submitting } = useWork();
+  const { isBusy, problem, perform, submitting } = useWork();
+  const { ask, dialog } = useConfirmation();
 
-  const submit = submitting(async (event) => {
-    const change = changeIn(event, entry, theirs ?? state);
+  const apply = async (change: Change): Promise<void> => {
     try {
       await save(change, (theirs ?? state).version);
       onDone();
@@ -38,42 +38,57 @@ export function EntryEditor({ state, entry, save, read, onDone }: EntryEditorPro
       if (!isConflict) throw error;
       setTheirs(await read());
     }
-  });
+  };
+  const submit = submitting((event) => apply(changeIn(event, entry, theirs ?? state)));
+  const remove = (name: string): void =>
+    ask({
+      title: `Remove the entry ${name}?`,
+      text: "Its value is deleted permanently.",
+      yes: "Remove entry",
+      onYes: () => void perform(() => apply({ remove: [name] })),
+    });
   return (
-    <form class="editor" onSubmit={submit}>
-      {entry === undefined && (
+    <>
+      <Form class="editor" onSubmit={submit}>
+        {entry === undefined && <NameField />}
+        {theirs !== undefined && <Theirs state={theirs} entry={entry} />}
         <label>
-          Name
-          <input name="name" autocomplete="off" spellcheck={false} />
+          {entry === undefined ? "Value" : <Name>{entry}</Name>}{" "}
+          <span>as JSON{theirs && ", your version"}</span>
+          <textarea
+            name="value"
+            rows={5}
+            spellcheck={false}
+            defaultValue={entry === undefined ? "" : textOf(state.entries[entry])}
+            aria-invalid={problem !== undefined}
+          />
         </label>
-      )}
-      {theirs !== undefined && <Theirs state={theirs} entry={entry} />}
-      <label>
-        {entry === undefined ? "Value" : <Name>{entry}</Name>}{" "}
-        <span>as JSON{theirs && ", your version"}</span>
-        <textarea
-          name="value"
-          rows={5}
-          spellcheck={false}
-          defaultValue={entry === undefined ? "" : textOf(state.entries[entry])}
-          aria-invalid={problem !== undefined}
-        />
-      </label>
-      <div class="actions">
-        <button class="main" disabled={isBusy}>
-          {theirs === undefined ? "Save" : "Overwrite"}
-        </button>
-        {entry !== undefined && (
-          <button class="final" name="verb" value="remove" disabled={isBusy}>
-            Remove entry
+        <div class="actions">
+          <button class="main" disabled={isBusy}>
+            {theirs === undefined ? "Save" : "Overwrite"}
           </button>
-        )}
-        <button type="button" onClick={onDone}>
-          {theirs === undefined ? "Cancel" : "Discard my changes"}
-        </button>
-      </div>
-      <Problem text={problem} />
-    </form>
+          {entry !== undefined && (
+            <button class="final" type="button" disabled={isBusy} onClick={() => remove(entry)}>
+              Remove entry…
+            </button>
+          )}
+          <button type="button" onClick={onDone}>
+            {theirs === undefined ? "Cancel" : "Discard my changes"}
+          </button>
+        </div>
+        <Problem text={problem} />
+      </Form>
+      {dialog}
+    </>
+  );
+}
+
+function NameField(): JSX.Element {
+  return (
+    <label>
+      Name
+      <input name="name" autocomplete="off" spellcheck={false} />
+    </label>
   );
 }
 
@@ -82,7 +97,6 @@ function changeIn(event: SubmitEvent, entry: string | undefined, { entries }: St
   if (name === "") throw new Error("Enter a name for the entry.");
   if (entry === undefined && Object.hasOwn(entries, name))
     throw new Error(`Entry ${name} already exists. Edit that entry instead.`);
-  if (event.submitter?.getAttribute("value") === "remove") return { remove: [name] };
   return { entries: { [name]: typedJson(fieldOf(event, "value")) } };
 }
 

@@ -7,8 +7,8 @@ import { useState } from "preact/hooks";
 import { useMay, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { StoredValue } from "../parts/stored-value.tsx";
+import { LENGTH_MAX, previewOf, textOf } from "../parts/value-text.ts";
 import { EntryEditor } from "./entry-editor.tsx";
-import { LENGTH_MAX, previewOf, textOf } from "./state-text.ts";
 
 export type ObjectAddress = {
   readonly service: string;

@@ -5,6 +5,7 @@ import { counted } from "@holdfast/protocol";
 import {
   EmptyState,
   errorText,
+  Form,
   linkTo,
   Name,
   queryText,
@@ -100,7 +101,7 @@ function Finder({ query: { service = "", prefix = "" }, services }: FinderProps)
     return () => clearTimeout(timer);
   }, [typed]);
   return (
-    <form class="filters finder" role="search" onSubmit={(event) => event.preventDefault()}>
+    <Form class="filters finder" role="search">
       <label>
         Key prefix
         <input
@@ -120,7 +121,7 @@ function Finder({ query: { service = "", prefix = "" }, services }: FinderProps)
           ))}
         </select>
       </label>
-    </form>
+    </Form>
   );
 }
 

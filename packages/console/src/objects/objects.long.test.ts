@@ -9,7 +9,7 @@ import { until } from "@holdfast/testkit";
 import * as restate from "@restatedev/restate-sdk";
 
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { press, summary } from "../../../ui/src/testing/tabs.ts";
+import { press, pressAndConfirm, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { failedCommands } from "../testing/same-outside.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
@@ -141,7 +141,7 @@ describe("objects in the console", IN_BROWSER, () => {
     await press(page, "Overwrite");
     await until(async () => (await state.get("cart", "bob")).entries["count"] === 70, "the change");
     await press(page, "Edit count");
-    await press(page, "Remove entry");
+    await pressAndConfirm(page, "Remove entry");
     await until(async () => !("count" in (await state.get("cart", "bob")).entries), "the removal");
     await press(page, "Add an entry…");
     await page.getByLabel("Name").fill("vip");

@@ -32,6 +32,7 @@ export const START_NOW: BulkOffer = {
   statuses: actionInfo("reschedule").appliesTo,
   toDo: (what) => `Start ${what} now`,
   done: "started",
+  warning: "The handlers run immediately instead of at their scheduled times.",
 };
 export const MOVE_START: BulkOffer = {
   name: "Reschedule",

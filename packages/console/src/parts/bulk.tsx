@@ -4,9 +4,20 @@
  */
 import type { BulkProgress, BulkRequest, InvocationFilter } from "@holdfast/client";
 import { counted, parseDuration } from "@holdfast/protocol";
-import { errorText, fieldOf, linkTo, Name, REASON_FIELD, ReasonField, shownCount } from "@holdfast/ui";
+import {
+  Dialog,
+  DismissButton,
+  errorText,
+  fieldOf,
+  Form,
+  linkTo,
+  Name,
+  REASON_FIELD,
+  ReasonField,
+  shownCount,
+} from "@holdfast/ui";
 import type { JSX } from "preact";
-import { useRef, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 
 import { useMay, useSession, withReason } from "../frame/session.ts";
 import { requestFor, type BulkOffer } from "./bulk-offers.ts";
@@ -43,7 +54,7 @@ export function useBulk(onDone: () => void): Bulk {
   const { admin } = useSession();
   const [job, setJob] = useState<Job>();
   const [isBusy, setIsBusy] = useState(false);
-  const dialog = useRef<HTMLDialogElement>(null);
+  const [isOpen, setIsOpen] = useState(false);
   const isAllowed = useMay("operator");
   const follow = async (request: BulkRequest, see: See, reason = ""): Promise<void> => {
     try {
@@ -55,7 +66,7 @@ export function useBulk(onDone: () => void): Bulk {
   };
   const run = async ({ offer, request: asked, plan }: Job, reason?: string): Promise<void> => {
     const request = { ...asked, filter: countedFilter(asked.filter, plan) };
-    dialog.current?.close();
+    setIsOpen(false);
     setIsBusy(true);
     await follow(request, (progress) => setJob({ offer, request, progress }), reason);
     setIsBusy(false);
@@ -72,11 +83,11 @@ export function useBulk(onDone: () => void): Bulk {
     const request = requestFor(offer, filter);
     setJob({ offer, request });
     if (!isAsked) return void run({ offer, request });
-    dialog.current?.showModal();
+    setIsOpen(true);
     ask(offer, request);
   };
   const leave = (): void => {
-    dialog.current?.close();
+    setIsOpen(false);
     setJob(undefined);
   };
   const { progress, plan, problem } = job ?? {};
@@ -87,23 +98,21 @@ export function useBulk(onDone: () => void): Bulk {
     jobId: progress?.id,
     shown: (
       <>
-        <dialog ref={dialog} aria-labelledby="bulk-question">
-          {job !== undefined && progress === undefined && (
+        {isOpen && job !== undefined && (
+          <Dialog isFinal aria-labelledby="bulk-question" onClose={leave}>
             <Question
-              key={job.offer.name}
               job={job}
               plan={plan}
               onEdit={(edit) => ask(job.offer, withEdit(job, edit))}
               onYes={(reason, delay) => void run(withDelay(job, delay), reason)}
-              onNo={leave}
             />
-          )}
-        </dialog>
+          </Dialog>
+        )}
         {job !== undefined && progress !== undefined && (
           <Progress offer={job.offer} progress={progress} hasProblem={problem !== undefined} />
         )}
         <p class="problem" role="alert">
-          {dialog.current?.open === true ? undefined : problem}
+          {isOpen ? undefined : problem}
         </p>
       </>
     ),
@@ -128,16 +137,9 @@ type QuestionProps = {
   readonly plan: BulkProgress | undefined;
   /** Called on confirmation. `delay` is the new start delay for invocations that have not started. */
   readonly onYes: (reason: string, delay: string | undefined) => void;
-  readonly onNo: () => void;
 };
 
-function Question({
-  job: { offer, request, problem },
-  plan,
-  onEdit,
-  onYes,
-  onNo,
-}: QuestionProps): JSX.Element {
+function Question({ job: { offer, request, problem }, plan, onEdit, onYes }: QuestionProps): JSX.Element {
   const [delay, setDelay] = useState(offer.request.delay);
   const [isTyped, setIsTyped] = useState(false);
   const isNoTime = delay !== undefined && parseDuration(delay) === undefined;
@@ -177,12 +179,7 @@ function Question({
       {offer.request.action === "move" && <MoveRemarks plan={plan} />}
       {plan?.steps !== undefined && <StepCounts steps={plan.steps} />}
       {plan?.finished === true && <Rest progress={plan} />}
-      <form
-        onSubmit={(event) => {
-          event.preventDefault();
-          onYes(fieldOf(event, REASON_FIELD), delay);
-        }}
-      >
+      <Form onSubmit={(event) => onYes(fieldOf(event, REASON_FIELD), delay)}>
         {count !== undefined && count > 0 && <ReasonField />}
         <div class="actions">
           {count !== undefined && count > 0 && (
@@ -193,11 +190,11 @@ function Question({
               {offer.toDo(shownCount(count))}
             </button>
           )}
-          <button type="button" onClick={onNo}>
+          <DismissButton>
             {count === 0 ? "Close" : offer.request.action === "cancel" ? "Keep invocations" : "Cancel"}
-          </button>
+          </DismissButton>
         </div>
-      </form>
+      </Form>
     </>
   );
 }

@@ -1,7 +1,7 @@
 /** The form for editing the input or a step result in a bulk restart, and the table of steps that would be kept or repeated. */
 import type { BulkRequest } from "@holdfast/client";
 import type { RestartStepCount } from "@holdfast/protocol";
-import { errorText, fieldOf, Name, shownCount } from "@holdfast/ui";
+import { errorText, fieldOf, Form, Name, shownCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -19,7 +19,6 @@ type EditFormProps = {
 export function EditForm({ onTyped, onEdit }: EditFormProps): JSX.Element {
   const [problem, setProblem] = useState<string>();
   const submit = (event: SubmitEvent): void => {
-    event.preventDefault();
     const [patch = "", step = "", result = ""] = ["patch", "step", "result"].map((name) =>
       fieldOf(event, name),
     );
@@ -38,7 +37,7 @@ export function EditForm({ onTyped, onEdit }: EditFormProps): JSX.Element {
   return (
     <details class="run-again">
       <summary>Edit the input or a step result</summary>
-      <form onSubmit={submit} onInput={onTyped}>
+      <Form onSubmit={submit} onInput={onTyped}>
         <label>
           Input fields to change <span>as JSON; null removes a field</span>
           <textarea name="patch" rows={3} spellcheck={false} placeholder='{"address": {"zip": "10115"}}' />
@@ -53,7 +52,7 @@ export function EditForm({ onTyped, onEdit }: EditFormProps): JSX.Element {
         </label>
         <Problem text={problem} />
         <button>Preview</button>
-      </form>
+      </Form>
     </details>
   );
 }

@@ -4,7 +4,7 @@
  */
 import { errorText, Sentence, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 
 type Work = {
   readonly isBusy: boolean;
@@ -18,7 +18,11 @@ type Work = {
 export function useWork(): Work {
   const [isBusy, setIsBusy] = useState(false);
   const [problem, setProblem] = useState<string>();
+  const isRunning = useRef(false);
   const perform = async (work: () => Promise<void>): Promise<void> => {
+    // The buttons are disabled only after the next render.
+    if (isRunning.current) return;
+    isRunning.current = true;
     setIsBusy(true);
     setProblem(undefined);
     try {
@@ -26,13 +30,11 @@ export function useWork(): Work {
     } catch (error) {
       setProblem(errorText(error));
     } finally {
+      isRunning.current = false;
       setIsBusy(false);
     }
   };
-  const submitting: Work["submitting"] = (work) => (event) => {
-    event.preventDefault();
-    void perform(() => work(event));
-  };
+  const submitting: Work["submitting"] = (work) => (event) => void perform(() => work(event));
   return { isBusy, problem, setProblem, perform, submitting };
 }
 

@@ -1,7 +1,7 @@
 /** The actions that an operator can take on a schedule. */
 import type { ScheduleInfo } from "@holdfast/client";
 import { counted, scheduleOutcomeText } from "@holdfast/protocol";
-import { fieldOf, goTo, Question, shownCount } from "@holdfast/ui";
+import { fieldOf, Form, goTo, Question, shownCount, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -13,7 +13,7 @@ type ActionsProps = { readonly info: ScheduleInfo; readonly onDone: () => void }
 export function ScheduleActions({ info: { name, status, declared }, onDone }: ActionsProps): JSX.Element {
   const { admin } = useSession();
   const { isBusy, problem, perform } = useWork();
-  const [open, setOpen] = useState<"pause" | "backfill" | "delete">();
+  const [open, setOpen] = useState<"run" | "pause" | "backfill" | "delete">();
   const [said, setSaid] = useState("");
   const act = (work: () => Promise<string>): void =>
     void perform(async () => {
@@ -41,8 +41,8 @@ export function ScheduleActions({ info: { name, status, declared }, onDone }: Ac
   return (
     <>
       <div class="actions">
-        <button disabled={isBusy} onClick={() => act(run)}>
-          Run now
+        <button disabled={isBusy} onClick={() => setOpen("run")}>
+          Run now…
         </button>
         {status === "active" && <button onClick={() => setOpen("pause")}>Pause…</button>}
         {status === "paused" && (
@@ -59,6 +59,18 @@ export function ScheduleActions({ info: { name, status, declared }, onDone }: Ac
         <span role="status">{said}</span>
       </div>
       <Problem text={problem} />
+      {open === "run" && (
+        <Question
+          title="Run this schedule now?"
+          yes="Run now"
+          no="Cancel"
+          isFinal
+          onYes={() => act(run)}
+          onEnd={close}
+        >
+          <p>This starts an additional run. The regular occurrences are not affected.</p>
+        </Question>
+      )}
       {open === "backfill" && <BackfillForm name={name} onLeave={close} />}
       {open === "pause" && <Confirmation verb="Pause" onYes={pause} onEnd={close} />}
       {open === "delete" && <Confirmation verb="Delete" onYes={remove} onEnd={close} />}
@@ -91,6 +103,12 @@ function Confirmation({ verb, ...answers }: ConfirmationProps): JSX.Element {
   );
 }
 
+type Backfill = { readonly times: readonly unknown[]; readonly leftOut: number };
+
+function backfillText({ times, leftOut }: Backfill, verb: string): string {
+  return `${counted(times.length, "occurrence")} ${verb}; ${shownCount(leftOut)} skipped (already run or waiting).`;
+}
+
 function BackfillForm({
   name,
   onLeave,
@@ -99,56 +117,63 @@ function BackfillForm({
   readonly onLeave: () => void;
 }): JSX.Element {
   const { admin } = useSession();
-  const { isBusy, problem, submitting } = useWork();
+  const { isBusy, problem, perform, submitting } = useWork();
+  const { ask, dialog } = useConfirmation();
   const [said, setSaid] = useState("");
   const submit = submitting(async (event) => {
-    const dryRun = event.submitter?.getAttribute("value") === "count";
     const [from, to] = [new Date(fieldOf(event, "from")), new Date(fieldOf(event, "to") || Date.now())];
     setSaid("");
-    const { times, leftOut } = await admin.schedules.backfill(name, {
+    const options = {
       from,
       to,
       again: fieldOf(event, "again") !== "",
       includeUnknown: fieldOf(event, "includeUnknown") !== "",
-      dryRun,
-    });
-    const count = counted(times.length, "occurrence");
-    setSaid(
-      `${count} ${dryRun ? "would run" : "submitted"}; ${shownCount(leftOut)} skipped (already run or waiting).`,
-    );
+    };
+    const plan = await admin.schedules.backfill(name, { ...options, dryRun: true });
+    const text = backfillText(plan, "would run");
+    const run = async (): Promise<void> =>
+      setSaid(backfillText(await admin.schedules.backfill(name, options), "submitted"));
+    if (plan.times.length === 0) setSaid(text);
+    else
+      ask({
+        title: "Backfill this schedule?",
+        text,
+        yes: "Run sequentially",
+        onYes: () => void perform(run),
+      });
   });
   return (
-    <form class="panel" aria-label="Backfill" onSubmit={submit}>
-      <div class="schedule-fields">
-        <label>
-          From <span>inclusive</span>
-          <input type="datetime-local" name="from" required />
-        </label>
-        <label>
-          Until <span>inclusive; defaults to now</span>
-          <input type="datetime-local" name="to" />
-        </label>
-        <label class="check">
-          <input type="checkbox" name="again" value="yes" /> Include occurrences that already ran
-        </label>
-        <label class="check">
-          <input type="checkbox" name="includeUnknown" value="yes" /> Include unknown occurrences, which may
-          already have run
-        </label>
-      </div>
-      <div class="actions">
-        <button value="count" disabled={isBusy}>
-          Preview
-        </button>
-        <button class="main" disabled={isBusy}>
-          Run sequentially
-        </button>
-        <button type="button" onClick={onLeave}>
-          Close
-        </button>
-        <span role="status">{said}</span>
-      </div>
-      <Problem text={problem} />
-    </form>
+    <>
+      <Form class="panel" aria-label="Backfill" onSubmit={submit}>
+        <div class="schedule-fields">
+          <label>
+            From <span>inclusive</span>
+            <input type="datetime-local" name="from" required />
+          </label>
+          <label>
+            Until <span>inclusive; defaults to now</span>
+            <input type="datetime-local" name="to" />
+          </label>
+          <label class="check">
+            <input type="checkbox" name="again" value="yes" /> Include occurrences that already ran
+          </label>
+          <label class="check">
+            <input type="checkbox" name="includeUnknown" value="yes" /> Include unknown occurrences, which may
+            already have run
+          </label>
+        </div>
+        <div class="actions">
+          <button class="main" disabled={isBusy}>
+            Preview…
+          </button>
+          <button type="button" onClick={onLeave}>
+            Close
+          </button>
+          <span role="status">{said}</span>
+        </div>
+        <Problem text={problem} />
+      </Form>
+      {dialog}
+    </>
   );
 }

@@ -1,7 +1,7 @@
 /** A form that creates a schedule or previews when it would run. */
 import type { ScheduleInfo, ScheduleOptions } from "@holdfast/client";
 import { decodeValue, OVERLAPS } from "@holdfast/protocol";
-import { fieldOf, goTo } from "@holdfast/ui";
+import { fieldOf, Form, goTo } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -31,10 +31,9 @@ const ADVANCED: readonly Field[] = [
 
 export function ScheduleForm({ onLeave }: { readonly onLeave: () => void }): JSX.Element {
   const { admin } = useSession();
-  const { isBusy, problem, submitting } = useWork();
+  const { isBusy, problem, perform, submitting } = useWork();
   const [preview, setPreview] = useState<ScheduleInfo>();
-  const submit = submitting(async (event) => {
-    const dryRun = event.submitter?.getAttribute("value") === "try";
+  const create = async (event: Event, dryRun: boolean): Promise<void> => {
     const [service = "", handler = ""] = fieldOf(event, "handler").split("/");
     setPreview(undefined);
     const info = await admin.schedules.create(
@@ -44,16 +43,20 @@ export function ScheduleForm({ onLeave }: { readonly onLeave: () => void }): JSX
     );
     if (dryRun) setPreview(info);
     else goTo(["schedules", info.name]);
-  });
+  };
+  const showPreview = (event: MouseEvent): void => {
+    if ((event.currentTarget as HTMLButtonElement).form?.reportValidity() === true)
+      void perform(() => create(event, true));
+  };
   return (
-    <form class="panel" aria-label="Add a schedule" onSubmit={submit}>
+    <Form class="panel" aria-label="Add a schedule" onSubmit={submitting((event) => create(event, false))}>
       <h2>Add a schedule</h2>
       <Fields />
       <div class="actions">
         <button class="main" disabled={isBusy}>
           Create
         </button>
-        <button value="try" disabled={isBusy}>
+        <button type="button" onClick={showPreview} disabled={isBusy}>
           Preview
         </button>
         <button type="button" onClick={onLeave}>
@@ -68,7 +71,7 @@ export function ScheduleForm({ onLeave }: { readonly onLeave: () => void }): JSX
       )}
       <ScheduleWarnings warnings={preview?.warnings} />
       <NextTimes times={preview?.next ?? []} now={Date.now()} />
-    </form>
+    </Form>
   );
 }
 
@@ -135,7 +138,7 @@ function inputOfField([name, label, placeholder]: Field): JSX.Element {
 }
 
 /** Reads the options from the form. The server validates them. */
-function optionsIn(event: SubmitEvent): ScheduleOptions {
+function optionsIn(event: Event): ScheduleOptions {
   const texts = [...[...TIMING, ...ADVANCED].map(([name]) => name), "overlap"].map(
     (name) => [name, fieldOf(event, name)] as const,
   );

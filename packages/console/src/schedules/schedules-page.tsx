@@ -5,6 +5,7 @@ import {
   Badge,
   EmptyState,
   fieldOf,
+  Form,
   goTo,
   linkTo,
   Name,
@@ -99,14 +100,13 @@ function summaryOf(items: readonly ScheduleInfo[], isPart: boolean, hasMore: boo
 
 function Search({ query }: { readonly query: Place["query"] }): JSX.Element {
   const search = (event: SubmitEvent): void => {
-    event.preventDefault();
     goTo(["schedules"], {
       prefix: fieldOf(event, "prefix") || undefined,
       missed: fieldOf(event, "missed") || undefined,
     });
   };
   return (
-    <form class="filters" role="search" onSubmit={search}>
+    <Form class="filters" role="search" onSubmit={search}>
       <input
         name="prefix"
         aria-label="Name prefix"
@@ -119,7 +119,7 @@ function Search({ query }: { readonly query: Place["query"] }): JSX.Element {
         Has missed occurrences
       </label>
       <button>Search</button>
-    </form>
+    </Form>
   );
 }
 

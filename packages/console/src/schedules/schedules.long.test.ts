@@ -6,7 +6,7 @@ import { handler, service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { heading, press, summary } from "../../../ui/src/testing/tabs.ts";
+import { heading, press, pressAndConfirm, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 
@@ -40,7 +40,7 @@ describe("schedules in the console", IN_BROWSER, () => {
     await page.getByText("Active", { exact: true }).waitFor();
     assert.deepEqual((await schedules.get("yearly")).input, { full: true });
 
-    await press(page, "Run now");
+    await pressAndConfirm(page, "Run now");
     await page.getByText("Succeeded").waitFor();
     await press(page, "Pause…");
     await page.getByLabel(/^Reason/).fill("moving");
@@ -50,7 +50,7 @@ describe("schedules in the console", IN_BROWSER, () => {
     await press(page, "Backfill…");
     await page.getByLabel("From", { exact: false }).first().fill("2020-01-01T00:00");
     await page.getByLabel("Until").fill("2023-01-01T00:00");
-    await press(page, "Preview");
+    await press(page, "Preview…");
     await page.getByText("3 occurrences would run").waitFor();
     await press(page, "Run sequentially");
     await until(async () => (await schedules.get("yearly")).counts.ran === 4, "the backfill");

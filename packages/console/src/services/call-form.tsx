@@ -6,7 +6,7 @@ import {
   type HandlerInfo,
   type ServiceInfo,
 } from "@holdfast/protocol";
-import { errorText, fieldOf, linkTo, StateMark } from "@holdfast/ui";
+import { errorText, fieldOf, Form, linkTo, StateMark, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useId, useState } from "preact/hooks";
 
@@ -17,24 +17,28 @@ import { FailureText } from "../parts/failure-text.tsx";
 import { stateOf } from "../parts/invocation-state.ts";
 import { sentenceOf } from "../parts/sentence.ts";
 import { StoredValue } from "../parts/stored-value.tsx";
-import { Problem } from "../parts/use-work.tsx";
+import { Problem, useWork } from "../parts/use-work.tsx";
 
 const EVERY_MS = 1_000;
+const REPEAT = {
+  title: "Send the same call again?",
+  text: "You have just sent this call. The handler will run a second time.",
+  yes: "Call again",
+};
 
-type Sent = { readonly id: string; readonly isKnown: boolean };
+type Sent = { readonly id: string; readonly isKnown: boolean; readonly fields: string };
 type CallFormProps = { readonly service: ServiceInfo; readonly handler: HandlerInfo };
 
 export function CallForm({ service, handler }: CallFormProps): JSX.Element {
   const { admin } = useSession();
   const input = useValueForm(handler.inputSchema, "Input");
-  const [problem, setProblem] = useState<string>();
+  const { isBusy, problem, setProblem, perform } = useWork();
   const [sent, setSent] = useState<Sent>();
-  const [isBusy, setIsBusy] = useState(false);
+  const { ask, dialog } = useConfirmation();
   const isKeyed = service.kind !== "service";
   const mayCall = useMay("operator");
 
-  const submit = async (event: SubmitEvent): Promise<void> => {
-    event.preventDefault();
+  const submit = (event: SubmitEvent): void => {
     const [key, delay, idempotencyKey] = ["key", "delay", "idempotencyKey"].map((name) =>
       fieldOf(event, name),
     );
@@ -45,29 +49,28 @@ export function CallForm({ service, handler }: CallFormProps): JSX.Element {
     }
     const given = input.read();
     if (given === undefined) return;
-    setIsBusy(true);
-    try {
-      const { invocationId, status } = await admin.services.send(service.name, handler.name, {
-        ...(isKeyed ? { key: key ?? "" } : {}),
-        ...(given.value === undefined ? {} : { input: given.value }),
-        ...(delay ? { delay: delay as Duration } : {}),
-        ...(idempotencyKey ? { idempotencyKey } : {}),
-      });
-      setSent({ id: invocationId, isKnown: status === "PreviouslyAccepted" });
-    } catch (error) {
-      if (!input.refuse(error)) setProblem(errorText(error));
-    } finally {
-      setIsBusy(false);
-    }
+    const fields = JSON.stringify([key, delay, idempotencyKey, given.text]);
+    const send = async (): Promise<void> => {
+      try {
+        const { invocationId, status } = await admin.services.send(service.name, handler.name, {
+          ...(isKeyed ? { key: key ?? "" } : {}),
+          ...(given.value === undefined ? {} : { input: given.value }),
+          ...(delay ? { delay: delay as Duration } : {}),
+          ...(idempotencyKey ? { idempotencyKey } : {}),
+        });
+        setSent({ id: invocationId, isKnown: status === "PreviouslyAccepted", fields });
+      } catch (error) {
+        if (!input.refuse(error)) throw error;
+      }
+    };
+    const isDuplicate = fields === sent?.fields && !idempotencyKey && handler.kind !== "run";
+    if (isDuplicate) ask({ ...REPEAT, onYes: () => void perform(send) });
+    else void perform(send);
   };
   if (!mayCall) return <p class="lead">You need the operator role to call this handler.</p>;
   return (
     <>
-      <form
-        class="call"
-        aria-label={`Call ${shownLine(handler.name)}`}
-        onSubmit={(event) => void submit(event)}
-      >
+      <Form class="call" aria-label={`Call ${shownLine(handler.name)}`} onSubmit={submit}>
         {isKeyed && <Text name="key" label="Key" isRequired />}
         {input.fields}
         <Text name="delay" label="Delay" hint="optional, such as 10m, 2h or 3d" />
@@ -80,7 +83,8 @@ export function CallForm({ service, handler }: CallFormProps): JSX.Element {
           </button>
         </div>
         <Problem text={problem} />
-      </form>
+      </Form>
+      {dialog}
       {sent !== undefined && <Outcome key={sent.id} sent={sent} />}
     </>
   );

@@ -1,5 +1,6 @@
 /** The actions on a deployment. A destructive action explains its consequences and asks for confirmation. */
 import { HoldfastClientError, type AdminClient, type DeploymentInfo } from "@holdfast/client";
+import { useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -21,9 +22,10 @@ export function DeploymentActions({
   onDone,
 }: DeploymentActionsProps): JSX.Element | null {
   const { admin } = useSession();
-  const { id, url, status } = deployment;
+  const { id, url, release } = deployment;
   const [question, setQuestion] = useState<Question>();
   const { isBusy, problem, perform } = useWork();
+  const { ask, dialog } = useConfirmation();
   if (!useMay("operator")) return null;
 
   /** Runs an action. The action returns either a result message or a confirmation prompt to show first. */
@@ -32,6 +34,13 @@ export function DeploymentActions({
       const answer = await work();
       setQuestion(typeof answer === "string" ? undefined : answer);
       if (typeof answer === "string") onDone(answer);
+    });
+  const confirmRemoval = (): void =>
+    ask({
+      title: `Remove deployment ${release ?? id}?`,
+      text: "You can no longer roll back to a removed deployment. If it is still in use, you are asked again.",
+      yes: "Remove",
+      onYes: () => void go(() => remove(admin, id)),
     });
   return (
     <>
@@ -46,8 +55,8 @@ export function DeploymentActions({
             Change address…
           </button>
         )}
-        <button disabled={isBusy} onClick={() => void go(() => remove(admin, id))}>
-          {status === "drained" ? "Remove" : "Remove…"}
+        <button disabled={isBusy} onClick={confirmRemoval}>
+          Remove…
         </button>
       </div>
       {question !== undefined && (
@@ -60,6 +69,7 @@ export function DeploymentActions({
         />
       )}
       <Problem text={problem} />
+      {dialog}
     </>
   );
 }

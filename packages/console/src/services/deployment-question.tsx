@@ -1,6 +1,6 @@
 /** The confirmation forms for actions on a deployment. */
 import type { AdminClient, DeploymentInfo } from "@holdfast/client";
-import { fieldOf, REASON_FIELD, ReasonField } from "@holdfast/ui";
+import { fieldOf, Form, REASON_FIELD, ReasonField } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 
 import { useMay, useSession, withReason } from "../frame/session.ts";
@@ -85,11 +85,10 @@ type PanelProps = Pick<QuestionProps, "onLeave" | "onAnswer"> & {
 function Panel({ title, work, more, children, onLeave, onAnswer }: PanelProps): JSX.Element {
   const { admin } = useSession();
   const submit = (event: SubmitEvent): void => {
-    event.preventDefault();
     onAnswer(() => work(withReason(admin, fieldOf(event, REASON_FIELD)), event));
   };
   return (
-    <form onSubmit={submit}>
+    <Form onSubmit={submit}>
       <section class="panel" aria-label={title}>
         <h3>{title}</h3>
         {more}
@@ -101,6 +100,6 @@ function Panel({ title, work, more, children, onLeave, onAnswer }: PanelProps): 
           </button>
         </div>
       </section>
-    </form>
+    </Form>
   );
 }

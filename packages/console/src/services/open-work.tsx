@@ -1,7 +1,7 @@
 /** Shows the code that in-flight invocations still depend on: versions that no deployment serves, and `ctx.since` names. */
 import type { SinceName } from "@holdfast/client";
 import { sinceVerdict, unservedHeadline } from "@holdfast/protocol";
-import { linkTo, Name } from "@holdfast/ui";
+import { Form, linkTo, Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -37,7 +37,7 @@ export function SinceNames(): JSX.Element {
   const [names, setNames] = useState<readonly SinceName[]>();
   const { isBusy, problem, submitting } = useWork();
   return (
-    <form
+    <Form
       aria-label="ctx.since usage"
       onSubmit={submitting(async () => setNames(await admin.deployments.since()))}
     >
@@ -59,7 +59,7 @@ export function SinceNames(): JSX.Element {
         <span role="status">{isBusy && "Replaying in-flight invocations…"}</span>
       </div>
       <Problem text={problem} />
-    </form>
+    </Form>
   );
 }
 

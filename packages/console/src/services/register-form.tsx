@@ -1,5 +1,5 @@
 /** A form that registers the services at an address, after showing what would change. */
-import { fieldOf } from "@holdfast/ui";
+import { fieldOf, Form } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -50,7 +50,7 @@ function Registration({ onDone, onLeave }: RegistrationProps): JSX.Element {
     );
   });
   return (
-    <form class="panel" aria-label="Register a deployment" onSubmit={submit}>
+    <Form class="panel" aria-label="Register a deployment" onSubmit={submit}>
       <label>
         Deployment URL
         <input
@@ -83,6 +83,6 @@ function Registration({ onDone, onLeave }: RegistrationProps): JSX.Element {
         <span role="status">{isBusy && "Contacting the deployment…"}</span>
       </div>
       <Problem text={problem} />
-    </form>
+    </Form>
   );
 }

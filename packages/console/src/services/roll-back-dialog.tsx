@@ -16,12 +16,14 @@ import {
   Badge,
   errorText,
   fieldOf,
+  Form,
   Icon,
   Name,
   REASON_FIELD,
   ReasonField,
   Sentence,
   shownCount,
+  useConfirmation,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -67,7 +69,7 @@ export function RollBackDialog({ asked: { service, to }, onAsk, onChange, onEnd 
     onChange();
   });
   return (
-    <form onSubmit={rollBack}>
+    <Form onSubmit={rollBack}>
       <h2 id="way-out">Roll back {service}?</h2>
       <div aria-live="polite">
         {plan === undefined ? (
@@ -103,7 +105,7 @@ export function RollBackDialog({ asked: { service, to }, onAsk, onChange, onEnd 
           Cancel
         </button>
       </div>
-    </form>
+    </Form>
   );
 }
 
@@ -216,6 +218,7 @@ function Failed({ rollBack, because }: Pick<DoneProps, "rollBack" | "because">):
   const { ids, count } = rollBack.failed;
   const [said, setSaid] = useState<string>();
   const { isBusy, problem, perform } = useWork();
+  const { ask, dialog } = useConfirmation();
   const runAgain = async (): Promise<void> => {
     let last = await admin
       .because(because)
@@ -233,12 +236,23 @@ function Failed({ rollBack, because }: Pick<DoneProps, "rollBack" | "because">):
       </p>
       {said === undefined && (
         <div class="actions">
-          <button disabled={isBusy} onClick={() => void perform(runAgain)}>
-            Restart {shownCount(ids.length)} from failed step
+          <button
+            disabled={isBusy}
+            onClick={() =>
+              ask({
+                title: `Restart ${counted(ids.length, "invocation")}?`,
+                text: "New invocations keep the steps that succeeded and run the remaining steps.",
+                yes: "Restart",
+                onYes: () => void perform(runAgain),
+              })
+            }
+          >
+            Restart {shownCount(ids.length)} from failed step…
           </button>
         </div>
       )}
       <Problem text={problem} />
+      {dialog}
     </>
   );
 }

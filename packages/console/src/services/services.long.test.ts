@@ -7,7 +7,7 @@ import { until } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { heading, press, summary } from "../../../ui/src/testing/tabs.ts";
+import { heading, press, pressAndConfirm, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE, sampleServices } from "../testing/sample-services.ts";
 
@@ -77,6 +77,7 @@ describe("services in the console", IN_BROWSER, () => {
   test("a deployment in use is removed only after the console has shown what would be lost", async () => {
     const page = await harness.open("/services");
     await page.getByRole("button", { name: "Remove…" }).first().click();
+    await press(page, "Remove");
     const question = page.getByRole("region", { name: /^Remove dp_1/ });
     await question.getByText(/is in use: .*1 in-flight invocation is pinned to it/).waitFor();
     await press(question, "Cancel");
@@ -95,7 +96,7 @@ describe("services in the console", IN_BROWSER, () => {
     const old = page.getByRole("listitem").filter({ hasText: first });
     await old.getByText("1 of 2 invocations completed.").waitFor();
     await admin.invocations.kill(nap);
-    await press(old, "Remove");
+    await pressAndConfirm(old, "Remove");
     await page.getByText(`Removed ${first}.`).waitFor();
   });
 
@@ -171,7 +172,7 @@ describe("services in the console", IN_BROWSER, () => {
     const { scheduledAt = "", key } = await harness.find("box", "open");
     assert.ok(Date.parse(scheduledAt) - Date.now() > 6 * 86_400_000);
     assert.equal(key, HOSTILE);
-    await press(page, "Start now");
+    await pressAndConfirm(page, "Start now");
     await summary(page, /^Succeeded after/);
   });
 
@@ -224,7 +225,7 @@ describe("services in the console", IN_BROWSER, () => {
       .waitFor();
     await dialog.getByLabel(/^Reason/).fill("no fees");
     await press(dialog, "Roll back");
-    await press(dialog, "Restart 1 from failed step");
+    await pressAndConfirm(dialog, "Restart 1 from failed step", "Restart");
     await dialog.getByText("Restarted 1 of 1.").waitFor();
     await harness.reaches("fees", "take", ({ result }) => result === "success");
   });

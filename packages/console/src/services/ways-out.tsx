@@ -2,9 +2,9 @@
  * The rollback and pause buttons, for use on any page. Their dialog belongs to the app frame instead of the button. A button
  * disappears once the problem is resolved, but the dialog must stay open to show the result.
  */
-import { Name } from "@holdfast/ui";
+import { Dialog, Name } from "@holdfast/ui";
 import { createContext, type ComponentChildren, type JSX } from "preact";
-import { useContext, useEffect, useRef, useState } from "preact/hooks";
+import { useContext, useEffect, useState } from "preact/hooks";
 
 import { useMay } from "../frame/session.ts";
 import { PauseForm } from "../limits/pause-form.tsx";
@@ -20,12 +20,9 @@ type WaysOutProps = { readonly onChange: () => void; readonly children: Componen
 
 export function WaysOut({ onChange, children }: WaysOutProps): JSX.Element {
   const [asked, setAsked] = useState<Asked>();
-  const dialog = useRef<HTMLDialogElement>(null);
-  const onEnd = (): void => dialog.current?.close();
+  const onEnd = (): void => setAsked(undefined);
   useEffect(() => {
     if (asked === undefined) return undefined;
-    dialog.current?.showModal();
-    dialog.current?.querySelector("input")?.focus();
     // Close the dialog when the user follows one of its links.
     addEventListener("hashchange", onEnd);
     return () => removeEventListener("hashchange", onEnd);
@@ -34,7 +31,7 @@ export function WaysOut({ onChange, children }: WaysOutProps): JSX.Element {
     <Ask.Provider value={setAsked}>
       {children}
       {asked !== undefined && (
-        <dialog class="way-out" ref={dialog} aria-labelledby="way-out" onClose={() => setAsked(undefined)}>
+        <Dialog key={JSON.stringify(asked)} class="way-out" aria-labelledby="way-out" onClose={onEnd}>
           {"pause" in asked ? (
             <>
               <h2 id="way-out">
@@ -51,14 +48,13 @@ export function WaysOut({ onChange, children }: WaysOutProps): JSX.Element {
             </>
           ) : (
             <RollBackDialog
-              key={asked.rollBack.to}
               asked={asked.rollBack}
               onAsk={(rollBack) => setAsked({ rollBack })}
               onChange={onChange}
               onEnd={onEnd}
             />
           )}
-        </dialog>
+        </Dialog>
       )}
     </Ask.Provider>
   );

@@ -2,6 +2,7 @@
  * The SQL input field, with autocompletion. Arrow keys select a suggestion, Tab or Enter accepts it, and Escape closes the
  * list.
  */
+import { Form, isComposing } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useRef, useState } from "preact/hooks";
 
@@ -38,6 +39,7 @@ export function SqlField({ text, schema, onChange, onRun }: SqlFieldProps): JSX.
     area.focus();
   };
   const press = (event: KeyboardEvent): void => {
+    if (isComposing(event)) return;
     if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) {
       event.preventDefault();
       setOffered(NOTHING);
@@ -55,12 +57,7 @@ export function SqlField({ text, schema, onChange, onRun }: SqlFieldProps): JSX.
   };
 
   return (
-    <form
-      onSubmit={(event) => {
-        event.preventDefault();
-        onRun(text);
-      }}
-    >
+    <Form onSubmit={() => onRun(text)}>
       <textarea
         ref={field}
         aria-label="Statement"
@@ -81,7 +78,7 @@ export function SqlField({ text, schema, onChange, onRun }: SqlFieldProps): JSX.
         <button class="main">Run</button>
         <span class="hint">Ctrl+Enter</span>
       </div>
-    </form>
+    </Form>
   );
 }
 

@@ -1,8 +1,10 @@
 /** A confirmation dialog for actions that affect other people. It describes what will happen. */
 import type { ComponentChildren, JSX } from "preact";
-import { useEffect, useId, useRef } from "preact/hooks";
+import { useId } from "preact/hooks";
 
+import { Dialog, DismissButton } from "./dialog.tsx";
 import { fieldOf } from "./form-field.ts";
+import { Form } from "./form.tsx";
 import { REASON_FIELD, ReasonField } from "./reason-field.tsx";
 
 type QuestionProps = {
@@ -22,18 +24,15 @@ type QuestionProps = {
 export function Question(props: QuestionProps): JSX.Element {
   const { title, yes, no, isFinal = false, isPossible = true, takesReason = false } = props;
   const { onYes, onEnd, children } = props;
-  const dialog = useRef<HTMLDialogElement>(null);
   const heading = useId();
-  useEffect(() => dialog.current?.showModal(), []);
   const answer = (event: SubmitEvent): void => {
-    event.preventDefault();
     const reason = fieldOf(event, REASON_FIELD);
     onYes(reason === "" ? undefined : reason);
-    dialog.current?.close();
+    onEnd();
   };
   return (
-    <dialog ref={dialog} aria-labelledby={heading} onClose={onEnd}>
-      <form onSubmit={answer}>
+    <Dialog isFinal={isFinal} aria-labelledby={heading} onClose={onEnd}>
+      <Form onSubmit={answer}>
         <h2 id={heading}>{title}</h2>
         {children}
         {takesReason && <ReasonField />}
@@ -41,11 +40,9 @@ export function Question(props: QuestionProps): JSX.Element {
           <button class={isFinal ? "main final" : "main"} disabled={!isPossible}>
             {yes}
           </button>
-          <button type="button" onClick={() => dialog.current?.close()}>
-            {no}
-          </button>
+          <DismissButton>{no}</DismissButton>
         </div>
-      </form>
-    </dialog>
+      </Form>
+    </Dialog>
   );
 }

@@ -3,6 +3,7 @@ import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { fieldOf } from "../components/form-field.ts";
+import { Form } from "../components/form.tsx";
 import { Icon, type IconName } from "../components/icon.tsx";
 import { StateMark } from "../components/state-mark.tsx";
 import { errorText } from "../text/error-text.ts";
@@ -23,7 +24,6 @@ export function SignIn({ logo, heading, label, children, check, onToken }: SignI
   const [isAsking, setIsAsking] = useState(false);
 
   const submit = async (event: SubmitEvent): Promise<void> => {
-    event.preventDefault();
     const token = fieldOf(event, "token");
     if (token === "") {
       setProblem("Enter a token.");
@@ -43,7 +43,7 @@ export function SignIn({ logo, heading, label, children, check, onToken }: SignI
 
   return (
     <main class="sign-in">
-      <form class="card" onSubmit={(event) => void submit(event)}>
+      <Form class="card" onSubmit={(event) => void submit(event)}>
         <p class="brand">
           <Icon name={logo} />
         </p>
@@ -69,7 +69,7 @@ export function SignIn({ logo, heading, label, children, check, onToken }: SignI
         <button class="main" disabled={isAsking}>
           Sign in
         </button>
-      </form>
+      </Form>
     </main>
   );
 }

@@ -3,6 +3,7 @@ import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
 import { Icon, type IconName } from "../components/icon.tsx";
+import { isComposing } from "../components/input-events.ts";
 import { Name } from "../components/name.tsx";
 import { Badge, type State } from "../components/state-mark.tsx";
 import type { NavigationEntry } from "../layout/navigation.tsx";
@@ -115,7 +116,7 @@ function SearchDialog({ onClose, ...props }: SearchProps & { readonly onClose: (
     document.getElementById(`result-${index}`)?.scrollIntoView({ block: "nearest" });
   }, [index]);
   const onKeyDown = (event: KeyboardEvent): void => {
-    if (event.isComposing) return;
+    if (isComposing(event)) return;
     if (event.key === "Enter") setIsSubmitted(true);
     else if (event.key === "ArrowDown") setActive(index + 1 < items.length ? index + 1 : 0);
     else if (event.key === "ArrowUp") setActive(Math.max(0, (index > 0 ? index : items.length) - 1));

@@ -132,3 +132,13 @@ export async function dragAcross(chart: Locator, from: number, to: number): Prom
 export function press(within: Page | Locator, name: string | RegExp): Promise<void> {
   return within.getByRole("button", { name, exact: true }).click();
 }
+
+/** Clicks the button "NAME…", and then the button that confirms the action in its dialog. */
+export async function pressAndConfirm(
+  within: Page | Locator,
+  name: string,
+  yes: string = name,
+): Promise<void> {
+  await press(within, `${name}…`);
+  await press(("page" in within ? within.page() : within).getByRole("dialog").last(), yes);
+}

@@ -147,6 +147,7 @@ describe("the dashboard", IN_BROWSER, () => {
     await page.getByText("two words").last().waitFor();
     assert.doesNotMatch(await page.content(), /sk_live_1/);
     await page.getByRole("button", { name: "Remove A" }).click();
+    await page.getByRole("dialog").getByRole("button", { name: "Remove" }).click();
     await page.getByRole("button", { name: "Remove A" }).waitFor({ state: "detached" });
     await page.getByRole("button", { name: "Show variables for all previews" }).click();
     await page.getByText("No variables", { exact: true }).waitFor();

@@ -112,6 +112,7 @@ export function useCanaryControls(
         impact={asked.action === "abort" ? { cancels: asked.deployment } : { promotes: asked.deployment }}
         title={`${OFFERS[asked.action].name} ${asked.name}?`}
         yes={OFFERS[asked.action].name}
+        isFinal
         isPossible={isRunning}
         takesReason
         onYes={(guard, reason) => send(perform, asked, { ...guard, ...(reason !== undefined && { reason }) })}

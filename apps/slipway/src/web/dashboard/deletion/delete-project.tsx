@@ -65,6 +65,7 @@ export function DeleteProject({
             </b>{" "}
             to confirm
             <input
+              required
               autocomplete="off"
               autocapitalize="off"
               spellcheck={false}

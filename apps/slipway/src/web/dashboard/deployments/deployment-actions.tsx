@@ -28,7 +28,7 @@ type Offer = {
 
 const OFFERS: Readonly<Record<DeploymentAction, Offer>> = {
   cancel: {
-    name: "Cancel",
+    name: "Cancel…",
     does: () => "Cancels the request that is starting this deployment. Earlier requests can then resume.",
     words: "Cancelling the deployment",
   },

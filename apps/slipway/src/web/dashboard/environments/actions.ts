@@ -117,6 +117,7 @@ export function deploymentCancellation(
     title: `Cancel #${number}?`,
     yes: "Cancel deployment",
     description: `Stops building or starting #${number}.`,
+    alwaysAsks: true,
     ...cancellation(perform, words, id),
   };
 }

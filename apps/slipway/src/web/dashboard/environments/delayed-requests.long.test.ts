@@ -53,8 +53,10 @@ describe("delayed requests of the dashboard", IN_BROWSER, () => {
       await set("seen");
       const page = await openDelayed("variables", () => set("unseen"));
       await page.getByText("seen", { exact: true }).waitFor();
-      if (value === undefined) await page.getByRole("button", { name: /^Remove/ }).click();
-      else {
+      if (value === undefined) {
+        await press(page, "Remove MODE");
+        await press(page, "Remove");
+      } else {
         await page.locator("[name=name]").fill(name);
         await page.locator("[name=value]").fill(value);
         await press(page, "Save");

@@ -1,5 +1,5 @@
 /** An environment's custom domains and their certificates. */
-import { EmptyState, errorText, fieldOf, Name, Question, StateMark } from "@holdfast/ui";
+import { EmptyState, errorText, fieldOf, Form, Name, Question, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -23,7 +23,6 @@ export function Domains({ project, environment }: DomainsProps): JSX.Element {
   const { deed, perform } = useDeed(`domains ${project} ${environment}`);
   const [asked, setAsked] = useState<DomainView>();
   const add = (event: SubmitEvent): void => {
-    event.preventDefault();
     const form = event.target as HTMLFormElement;
     const host = fieldOf(event, "host");
     perform(`Adding ${host}`, (api) => sendFrom(form, api.addDomain(place, host)), listed(place, host));
@@ -54,7 +53,7 @@ export function Domains({ project, environment }: DomainsProps): JSX.Element {
       </ul>
       {domains?.length === 0 && <NoDomains />}
       <ForRole needs="deploy">
-        <form class="card setting" onSubmit={add}>
+        <Form class="card setting" onSubmit={add}>
           <label>
             Domain name
             <HostInput />
@@ -67,7 +66,7 @@ export function Domains({ project, environment }: DomainsProps): JSX.Element {
             {domains?.some(({ certificate }) => certificate === undefined) === true &&
               " HTTPS is disabled. To enable it, start Slipway with --tls-port."}
           </p>
-        </form>
+        </Form>
       </ForRole>
       <Doing deed={deed} />
       {asked !== undefined && (

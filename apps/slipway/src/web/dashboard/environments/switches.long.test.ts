@@ -6,7 +6,7 @@ import { until } from "@holdfast/testkit";
 import type { Page } from "playwright-core";
 
 import { IN_BROWSER } from "../../../../../../packages/ui/src/testing/browser.ts";
-import { press, summary } from "../../../../../../packages/ui/src/testing/tabs.ts";
+import { press, pressAndConfirm, summary } from "../../../../../../packages/ui/src/testing/tabs.ts";
 import { DatabaseRecorder } from "../../../database/database-recorder.ts";
 import { SlipwayClient } from "../../api/client.ts";
 import { DashboardHarness } from "../testing/dashboard-harness.ts";
@@ -312,7 +312,7 @@ describe("switching versions in the dashboard", IN_BROWSER, () => {
     const id = await upload();
     region().slow.add(id);
     const page = await harness.open(`/deployments/${id}`);
-    await press(page, "Cancel");
+    await press(page, "Cancel…");
     await page
       .getByRole("dialog")
       .getByText(/^The rollback .* After the cancellation/)
@@ -335,7 +335,7 @@ describe("switching versions in the dashboard", IN_BROWSER, () => {
       await untilStarting(id);
       await route.continue();
     });
-    await press(page, "Cancel");
+    await pressAndConfirm(page, "Cancel", "Cancel deployment");
     await says(page, "Cancelling the deployment was rejected");
     finishStart(id);
     await until(async () => (await live()) === id, "the promotion");

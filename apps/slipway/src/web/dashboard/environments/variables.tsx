@@ -1,15 +1,16 @@
 /** An environment's variables. Secret values can be set but never read. */
-import { EmptyState, errorText, fieldOf, Name } from "@holdfast/ui";
+import { EmptyState, errorText, Name, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { ALL_PREVIEWS } from "../../../model/production.ts";
-import type { VariableView } from "../../../operations/variables.ts";
+import type { NewVariable, VariableView } from "../../../operations/variables.ts";
 import { ForRole } from "../frame/role.tsx";
 import { useAnswer, useDeed } from "../frame/session.ts";
 import { Doing, isBusy } from "../parts/doing.tsx";
 import { sendFrom } from "../parts/send-from.ts";
 import { At } from "../parts/times.tsx";
+import { VariableForm } from "./variable-form.tsx";
 
 type PlaceProps = { readonly project: string; readonly environment: string };
 
@@ -39,82 +40,67 @@ function Editor({ project, environment }: PlaceProps): JSX.Element {
   );
   const { deed, perform } = useDeed(`variables ${project} ${environment}`);
   const [note, setNote] = useState("");
+  const { ask, dialog } = useConfirmation();
   const guard = { ifUnchangedSince: Math.max(0, ...(variables ?? []).map(({ changedAt }) => changedAt)) };
-  const set = (event: SubmitEvent): void => {
-    event.preventDefault();
-    const form = event.target as HTMLFormElement;
-    const name = fieldOf(event, "name");
-    const fields = new FormData(form);
-    const given = fields.get("value");
-    const value = typeof given === "string" ? given : "";
-    const isSecret = fields.has("secret");
+  const [edited, setEdited] = useState<VariableView>();
+  const save = ({ name, value, isSecret }: NewVariable, form: HTMLFormElement, onSaved: () => void): void => {
     setNote("");
-    perform(name === "" ? "Importing variables" : `Setting ${name}`, (api) =>
-      sendFrom(
-        form,
+    perform(name === "" ? "Importing variables" : `Setting ${name}`, async (api) => {
+      // The list keeps updating during an edit, so an edit is guarded by the version that it started from.
+      const seen = edited === undefined ? guard : { ifUnchangedSince: edited.changedAt };
+      const request =
         name === ""
-          ? api.importVariables(place, { file: value, isSecret }, guard)
-          : api.setVariable(place, name, { value, isSecret }, guard),
-      ).then((change) => setNote(change.note)),
-    );
+          ? api.importVariables(place, { file: value, isSecret }, seen)
+          : api.setVariable(place, name, { value, isSecret }, seen);
+      setNote((await sendFrom(form, request)).note);
+      onSaved();
+      setEdited(undefined);
+    });
   };
+  const remove = ({ name, isSecret }: VariableView): void =>
+    ask({
+      title: `Remove ${name} from ${environment === ALL_PREVIEWS ? "all previews" : environment}?`,
+      text: `The next deployment will not have this value. ${isSecret ? "You cannot recover a removed secret." : "You cannot undo this."}`,
+      yes: "Remove",
+      onYes: () =>
+        perform(`Removing ${name}`, (api) => api.removeVariable(place, name, guard), {
+          check: async (api) => (await api.variables(place)).every((each) => each.name !== name),
+        }),
+    });
   return (
     <>
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
       <ul class="lines settings">
-        {variables?.map((variable) => (
-          <Row
-            key={variable.name}
-            variable={variable}
-            isOff={isBusy(deed)}
-            onRemove={() =>
-              perform(`Removing ${variable.name}`, (api) => api.removeVariable(place, variable.name, guard), {
-                check: async (api) =>
-                  (await api.variables(place)).every(({ name }) => name !== variable.name),
-              })
-            }
-          />
+        {variables?.map((each) => (
+          <Row key={each.name} variable={each} isOff={isBusy(deed)} onEdit={setEdited} onRemove={remove} />
         ))}
       </ul>
       {variables?.length === 0 && <NoVariables />}
       <ForRole needs="deploy">
-        <form class="card setting" onSubmit={set}>
-          <NameField />
-          <label>
-            Value
-            <textarea name="value" rows={2} autocomplete="off" spellcheck={false} dir="ltr" />
-          </label>
-          <label class="choice">
-            <input type="checkbox" name="secret" defaultChecked /> Secret (hidden after saving)
-          </label>
-          <button class="main" disabled={isBusy(deed)}>
-            Save
-          </button>
-          <p class="soft">To import a .env file, leave the name empty and paste the file as the value.</p>
-        </form>
+        <VariableForm
+          key={`${edited?.name} ${edited?.changedAt}`}
+          variables={variables ?? []}
+          edited={edited}
+          isOff={isBusy(deed)}
+          onSave={save}
+          onCancel={() => setEdited(undefined)}
+        />
       </ForRole>
       <Doing deed={deed} />
       {note !== "" && <p class="soft">{note}</p>}
+      {dialog}
     </>
-  );
-}
-
-function NameField(): JSX.Element {
-  return (
-    <label>
-      Name
-      <input name="name" autocomplete="off" autocapitalize="off" spellcheck={false} dir="ltr" />
-    </label>
   );
 }
 
 type RowProps = {
   readonly variable: VariableView;
   readonly isOff: boolean;
-  readonly onRemove: () => void;
+  readonly onEdit: (variable: VariableView) => void;
+  readonly onRemove: (variable: VariableView) => void;
 };
 
-function Row({ variable, isOff, onRemove }: RowProps): JSX.Element {
+function Row({ variable, isOff, onEdit, onRemove }: RowProps): JSX.Element {
   const { name, value, isSecret, changedAt, isInherited = false } = variable;
   return (
     <li>
@@ -135,9 +121,22 @@ function Row({ variable, isOff, onRemove }: RowProps): JSX.Element {
         <At time={changedAt} />
       </small>
       <ForRole needs="deploy">
-        <button disabled={isOff || isInherited} aria-label={`Remove ${name}`} onClick={onRemove}>
-          Remove
-        </button>
+        <div class="actions">
+          <button
+            disabled={isOff || isInherited}
+            aria-label={`Edit ${name}`}
+            onClick={() => onEdit(variable)}
+          >
+            Edit…
+          </button>
+          <button
+            disabled={isOff || isInherited}
+            aria-label={`Remove ${name}`}
+            onClick={() => onRemove(variable)}
+          >
+            Remove…
+          </button>
+        </div>
       </ForRole>
     </li>
   );

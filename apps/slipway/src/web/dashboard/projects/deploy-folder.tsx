@@ -1,5 +1,5 @@
 /** A form that deploys a directory on the machine that runs Slipway. */
-import { fieldOf } from "@holdfast/ui";
+import { fieldOf, Form } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { performDeployment } from "../environments/actions.ts";
@@ -9,7 +9,6 @@ import { Doing, isBusy } from "../parts/doing.tsx";
 export function DeployFolder(): JSX.Element {
   const { deed, perform } = useDeed("folder");
   const deploy = (event: SubmitEvent): void => {
-    event.preventDefault();
     const directory = fieldOf(event, "directory");
     performDeployment(perform, `Deploying ${directory}`, {
       send: (api) => api.deploy({ directory }),
@@ -17,7 +16,7 @@ export function DeployFolder(): JSX.Element {
     });
   };
   return (
-    <form class="card deploy-folder" onSubmit={deploy}>
+    <Form class="card deploy-folder" onSubmit={deploy}>
       <label for="directory">Deploy a directory on the Slipway server</label>
       <input
         id="directory"
@@ -31,6 +30,6 @@ export function DeployFolder(): JSX.Element {
       />
       <button disabled={isBusy(deed)}>Deploy</button>
       <Doing deed={deed} />
-    </form>
+    </Form>
   );
 }

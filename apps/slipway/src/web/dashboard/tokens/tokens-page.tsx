@@ -1,5 +1,5 @@
 /** The page for tokens, which give users and programs on other machines access to this Slipway. */
-import { CopyButton, EmptyState, errorText, fieldOf, Name, Question } from "@holdfast/ui";
+import { CopyButton, EmptyState, errorText, fieldOf, Form, Name, Question } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -27,7 +27,6 @@ export function TokensPage(): JSX.Element {
   const [made, setMade] = useState<NewToken>();
   const [asked, setAsked] = useState<TokenView>();
   const create = (event: SubmitEvent): void => {
-    event.preventDefault();
     const form = event.target as HTMLFormElement;
     const name = fieldOf(event, "name");
     const role = ROLES.find((each) => each === fieldOf(event, "role")) ?? "deploy";
@@ -122,7 +121,7 @@ type NewTokenFormProps = {
 
 function NewTokenForm({ isOff, onSubmit }: NewTokenFormProps): JSX.Element {
   return (
-    <form class="card setting" onSubmit={onSubmit}>
+    <Form class="card setting" onSubmit={onSubmit}>
       <label>
         Name
         <input name="name" required placeholder="ci" autocomplete="off" spellcheck={false} />
@@ -144,7 +143,7 @@ function NewTokenForm({ isOff, onSubmit }: NewTokenFormProps): JSX.Element {
       <button class="main" disabled={isOff}>
         Create token
       </button>
-    </form>
+    </Form>
   );
 }
 

@@ -1,10 +1,10 @@
-/** Formats state entries as text. */
+/** Formats JSON values as text. */
 import type { ValuePreview } from "@holdfast/protocol";
 
 /** Longer values are truncated and cannot be edited in the console. */
 export const LENGTH_MAX = 100_000;
 
-/** Returns the value as JSON, or "" if the entry does not exist. */
+/** Returns the value as JSON, or "" if there is no value. */
 export function textOf(value: unknown): string {
   return value === undefined ? "" : JSON.stringify(value, null, 2);
 }

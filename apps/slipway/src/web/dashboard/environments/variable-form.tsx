@@ -1,0 +1,126 @@
+/** A form that adds a variable, edits one, or imports a `.env` file. */
+import { fieldOf, Form, useConfirmation } from "@holdfast/ui";
+import type { JSX } from "preact";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+
+import type { NewVariable, VariableView } from "../../../operations/variables.ts";
+
+type VariableFormProps = {
+  readonly variables: readonly VariableView[];
+  readonly edited: VariableView | undefined;
+  readonly isOff: boolean;
+  /** If the name is empty, the value is a `.env` file. */
+  readonly onSave: (variable: NewVariable, form: HTMLFormElement, onSaved: () => void) => void;
+  readonly onCancel: () => void;
+};
+
+const ASSIGNED_NAME = /\b(?<=^\s*(?:export\s+)?)\w+(?=\s*[=:])/gm;
+const PLAIN_TEXT = { autocomplete: "off", autocapitalize: "off", spellcheck: false, dir: "ltr" } as const;
+
+export function VariableForm({ variables, edited, isOff, onSave, onCancel }: VariableFormProps): JSX.Element {
+  const { ask, dialog } = useConfirmation();
+  const valueField = useRef<HTMLTextAreaElement>(null);
+  const [names, setNames] = useState<readonly string[]>(edited === undefined ? [] : [edited.name]);
+  /** The user's own choice. Without one, existing plain variables stay plain, and all others are secret. */
+  const [secretChoice, setSecretChoice] = useState<boolean>();
+  const replaced = variables.filter(({ name }) => names.includes(name));
+  const arePlain = names.length > 0 && replaced.filter((each) => !each.isSecret).length === names.length;
+  const isSecret = secretChoice ?? !arePlain;
+  useLayoutEffect(() => edited && valueField.current?.focus(), []);
+  const readNames = (event: Event): void => setNames(namesIn(event));
+
+  const submit = (event: SubmitEvent): void => {
+    const variable = { name: fieldOf(event, "name"), value: valueField.current?.value ?? "", isSecret };
+    // A choice applies to one save, so that the next secret is not stored as a plain variable by accident.
+    const reset = (): void => {
+      setSecretChoice(undefined);
+      readNames(event);
+    };
+    const save = (): void => onSave(variable, event.target as HTMLFormElement, reset);
+    const text = consequencesOf(replaced, isSecret);
+    if (text === "") save();
+    else
+      ask({
+        title: `Replace ${replaced.length === 1 ? listOf(replaced) : `${replaced.length} variables`}?`,
+        text,
+        yes: "Replace",
+        onYes: save,
+      });
+  };
+  return (
+    <>
+      <Form class="card setting" onSubmit={submit}>
+        <NameField fixed={edited?.name} onInput={readNames} />
+        <label>
+          Value
+          <textarea
+            name="value"
+            rows={2}
+            ref={valueField}
+            defaultValue={edited?.value}
+            required={edited?.isSecret}
+            onInput={readNames}
+            {...PLAIN_TEXT}
+          />
+        </label>
+        <label class="choice">
+          <input type="checkbox" checked={isSecret} onChange={() => setSecretChoice(!isSecret)} /> Secret
+          (hidden after saving)
+        </label>
+        <button class="main" disabled={isOff}>
+          Save
+        </button>
+        {edited === undefined ? (
+          <p class="soft">To import a .env file, leave the name empty and paste the file as the value.</p>
+        ) : (
+          <button type="button" onClick={onCancel}>
+            Cancel
+          </button>
+        )}
+      </Form>
+      {dialog}
+    </>
+  );
+}
+
+type NameFieldProps = { readonly fixed: string | undefined; readonly onInput: (event: Event) => void };
+
+function NameField({ fixed, onInput }: NameFieldProps): JSX.Element {
+  return (
+    <label>
+      Name
+      <input
+        name="name"
+        defaultValue={fixed}
+        readOnly={fixed !== undefined}
+        onInput={onInput}
+        {...PLAIN_TEXT}
+      />
+    </label>
+  );
+}
+
+/**
+ * Returns the names of the variables that the form may set. The server parses a file, so a line inside a multiline value can add
+ * a name here. That errs toward a secret and a confirmation.
+ */
+function namesIn(event: Event): readonly string[] {
+  const name = fieldOf(event, "name");
+  return name === "" ? [...new Set(fieldOf(event, "value").match(ASSIGNED_NAME))] : [name];
+}
+
+/** Describes the effects that cannot be undone. Returns an empty string if there are none. */
+function consequencesOf(replaced: readonly VariableView[], isSecret: boolean): string {
+  const lost = listOf(replaced.filter((each) => each.isSecret && each.isInherited !== true));
+  const converted = listOf(replaced.filter((each) => each.isSecret !== isSecret));
+  return [
+    lost && `You cannot recover the current secret value of ${lost}.`,
+    converted && `${converted} will ${isSecret ? "become secret" : "no longer be secret"}.`,
+  ]
+    .join(" ")
+    .trim();
+}
+
+function listOf(variables: readonly VariableView[]): string {
+  return variables.map(({ name }) => name).join(", ");
+}

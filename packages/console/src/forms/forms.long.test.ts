@@ -1,0 +1,67 @@
+/** Tests that stray key presses and clicks do not perform actions. */
+import assert from "node:assert/strict";
+import { describe, test } from "node:test";
+
+import { object, service } from "@holdfast/sdk";
+
+import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
+import { press, summary } from "../../../ui/src/testing/tabs.ts";
+import { ConsoleHarness } from "../testing/console-harness.ts";
+
+const ask = service("ask", { person: async (ctx) => ctx.awakeable().promise });
+const cart = object("cart", { add: async (_ctx, item: unknown) => item });
+
+describe("forms and dialogs", IN_BROWSER, () => {
+  const harness = new ConsoleHarness([ask, cart]);
+  const openWaiting = async () => harness.open(`/invocations/${await harness.send(["ask", "person"])}`);
+
+  test("a second Enter dismisses a confirmation, and a held Enter does nothing", async () => {
+    const page = await openWaiting();
+    for (const name of ["Resolve…", "Cancel…", "Kill…"]) {
+      await page.getByRole("button", { name }).focus();
+      for (let repeats = 0; repeats < 4; repeats++) await page.keyboard.down("Enter");
+      await page.keyboard.up("Enter");
+      await page.getByRole("dialog").waitFor();
+      await page.keyboard.press("Enter");
+      await page.locator("dialog").waitFor({ state: "detached" });
+      assert.equal(await page.locator(":focus").innerText(), name);
+    }
+    await press(page, "Reject…");
+    await page.keyboard.type("still open\n");
+    await summary(page, /still open$/);
+  });
+
+  test("the Enter that ends an IME composition does not submit", async () => {
+    const page = await openWaiting();
+    await press(page, "Reject…");
+    await page.keyboard.type("first");
+    const devtools = await page.context().newCDPSession(page);
+    await devtools.send("Input.dispatchKeyEvent", {
+      type: "keyDown",
+      key: "Enter",
+      text: "\r",
+      windowsVirtualKeyCode: 229,
+    });
+    await page.keyboard.type(" second\n");
+    await summary(page, /first second$/);
+  });
+
+  test("Enter in the key moves to the input, and a call is not sent twice without confirmation", async () => {
+    const page = await harness.open("/services/cart");
+    await page.getByLabel("Key", { exact: true }).focus();
+    await page.keyboard.type("ada\n42");
+    await page.getByRole("button", { name: "Call", exact: true }).hover();
+    const click = async (clickCount: number) => {
+      await page.mouse.down({ clickCount });
+      await page.mouse.up({ clickCount });
+    };
+    await click(1);
+    assert.equal(await page.getByLabel("Result").innerText(), "42");
+    await page.getByRole("button", { name: "Call", exact: true }).hover();
+    await click(2);
+    assert.equal(await page.getByRole("dialog").count(), 0);
+    await press(page, "Call");
+    await press(page.getByRole("dialog", { name: "Send the same call again?" }), "Cancel");
+    assert.equal((await harness.holdfast.admin.invocations.list({ service: "cart" })).items.length, 1);
+  });
+});

@@ -1,0 +1,42 @@
+/** Asks for confirmation before an irreversible action. */
+import type { ComponentChildren, JSX } from "preact";
+import { useState } from "preact/hooks";
+
+import { Question } from "./question.tsx";
+
+type Request = {
+  readonly title: string;
+  /** The consequences of the action. */
+  readonly text: string;
+  readonly details?: ComponentChildren;
+  /** The label of the button that confirms the action. */
+  readonly yes: string;
+  readonly onYes: () => void;
+};
+
+type Confirmation = {
+  /** Opens the dialog. Later renders do not change the request, so the user confirms the state that they saw. */
+  readonly ask: (request: Request) => void;
+  /** Render this outside any form. */
+  readonly dialog: JSX.Element | undefined;
+};
+
+export function useConfirmation(): Confirmation {
+  const [request, setRequest] = useState<Request>();
+  return {
+    ask: setRequest,
+    dialog: request && (
+      <Question
+        title={request.title}
+        yes={request.yes}
+        no="Cancel"
+        isFinal
+        onYes={request.onYes}
+        onEnd={() => setRequest(undefined)}
+      >
+        <p>{request.text}</p>
+        {request.details}
+      </Question>
+    ),
+  };
+}
