@@ -324,6 +324,8 @@ describe("the bad morning", IN_BROWSER, () => {
 
     await summary(you.page, /^Lasted from .* to /);
     await you.sees(/^Resolved$/, you.page.locator(".page-head"));
+    await you.sees("billing/charge was failing");
+    await you.sees(/calls were affected at the peak/);
     await you.sees(/^Rolled back billing/, you.page.getByRole("region", { name: "Timeline" }));
     const { items } = await holdfast.admin.audit({ limit: 3 });
     assert.deepEqual(

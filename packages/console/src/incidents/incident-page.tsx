@@ -11,6 +11,7 @@ import { IncidentActions } from "./incident-actions.tsx";
 import { IncidentCharts } from "./incident-charts.tsx";
 import { incidentState, LocalText } from "./incident-state.tsx";
 import { IncidentTimeline } from "./incident-timeline.tsx";
+import { incidentTitle } from "./incident-title.ts";
 import { useIncidents } from "./use-incidents.ts";
 
 const CRUMBS = [{ name: "Incidents", href: linkTo(["incidents"]) }];
@@ -37,7 +38,7 @@ export function IncidentPage({ id, query }: IncidentPageProps): JSX.Element {
     <Page
       title="Incident"
       crumbs={CRUMBS}
-      heading={<LocalText>{incident.title}</LocalText>}
+      heading={<LocalText>{incidentTitle(incident)}</LocalText>}
       state={incidentState(incident)}
       summary={<Summary incident={incident} />}
       actions={acknowledgement.button}
@@ -79,11 +80,23 @@ function Summary({ incident }: { readonly incident: Incident }): JSX.Element {
   );
 }
 
-function Diagnosis({ incident: { cause, outlook } }: { readonly incident: Incident }): JSX.Element | null {
-  if (cause === undefined && outlook === undefined) return null;
+function Diagnosis({
+  incident: { title, healedAt, cause, outlook },
+}: {
+  readonly incident: Incident;
+}): JSX.Element | null {
+  if (cause === undefined && outlook === undefined && healedAt === undefined) return null;
   return (
     <Section title="Diagnosis">
       <dl class="card diagnosis">
+        {healedAt !== undefined && (
+          <div>
+            <dt>Reported as</dt>
+            <dd>
+              <LocalText>{title}</LocalText>
+            </dd>
+          </div>
+        )}
         {cause !== undefined && (
           <div>
             <dt>Cause</dt>

@@ -3,6 +3,7 @@ import { Badge, linkTo, shownAge } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { incidentState, LocalText } from "./incident-state.tsx";
+import { incidentTitle } from "./incident-title.ts";
 
 type IncidentRowsProps = { readonly incidents: readonly Incident[]; readonly label: string };
 
@@ -18,14 +19,14 @@ export function IncidentRows({ incidents, label }: IncidentRowsProps): JSX.Eleme
 }
 
 function Row({ incident }: { readonly incident: Incident }): JSX.Element {
-  const { id, title, impact, cause, since, healedAt, acknowledged } = incident;
+  const { id, impact, cause, since, healedAt, acknowledged } = incident;
   const detail = [healedAt === undefined ? undefined : `Lasted ${incidentTimes(incident)}`, impact ?? cause];
   const lastedMs = (healedAt === undefined ? Date.now() : Date.parse(healedAt)) - Date.parse(since);
   return (
     <li>
       <Badge {...incidentState(incident)} />
       <a class="name" href={linkTo(["incidents", id])}>
-        <LocalText>{title}</LocalText>
+        <LocalText>{incidentTitle(incident)}</LocalText>
       </a>
       <span class="more">
         <LocalText>{detail.filter(Boolean).join(" · ")}</LocalText>

@@ -84,7 +84,7 @@ test("a release that fails every call pages once, across a restart and a receive
   assert.deepEqual(await harness.sent(2), ["began failing page", "healed failing page"]);
   await harness.release("second", broken);
   const past = (await harness.after(0)).healed.find(({ id }) => id === incident.id);
-  assert.deepEqual([past.impact, past.since], [incident.impact, incident.since]);
+  assert.deepEqual([past.impact, past.since], ["8 calls were affected at the peak", incident.since]);
   assert.deepEqual(harness.watch.measure(), [sample("holdfast_incidents", 0)]);
   assert.ok(past.healedAt > past.since);
 });
@@ -120,6 +120,7 @@ test("an old incident that is fixed as soon as it is detected is listed as resol
   error = undefined;
   const { open, healed } = await harness.after(1);
   assert.deepEqual([open, healed.map((one) => [one.id, one.severity])], [[], [[id, "page"]]]);
+  assert.equal(healed[0].impact, `${healed[0].calls} calls were affected at the peak`);
   assert.deepEqual([(await harness.after(6)).healed.length, harness.asked], [1, 0]);
 });
 

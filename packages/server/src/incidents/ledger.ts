@@ -36,6 +36,7 @@ import {
   type Entry,
 } from "./ledger-entry.ts";
 import { markAnnounced, takeNewCauses } from "./new-causes.ts";
+import { pastImpact } from "./past-impact.ts";
 import { acknowledgedEvent, eventsOf, recordEvent, severityEvent } from "./timeline.ts";
 
 const COUNTS_AFTER_MS = MINUTE;
@@ -443,6 +444,7 @@ export class Ledger {
     const { outlook: _outlook, ...past } = incident;
     return {
       ...past,
+      ...pastImpact(worst),
       healedAt: iso(healedAt),
       ...(continuedIn && { continuedIn }),
       ...(wasCancelled && { wasCancelled }),
