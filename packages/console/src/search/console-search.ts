@@ -7,8 +7,42 @@ import { stateOf } from "../parts/invocation-state.ts";
 
 export function consoleSearch(admin: AdminClient): Search {
   return {
-    subjects: "IDs, keys, tags, services, schedules",
-    find: async (text) => (await admin.search(text)).items.map(itemOf),
+    subjects: "IDs, keys, tags, services, errors",
+    find: async (text) => {
+      const { items } = await admin.search(text);
+      return [
+        ...(await Promise.all(items.map((result) => withWorkflowRun(admin, result)))),
+        errorSearch(text),
+      ];
+    },
+  };
+}
+
+/** Links a workflow key to its newest run. If no run is retained, the key's own page shows the remaining state. */
+async function withWorkflowRun(admin: AdminClient, result: SearchResult): Promise<SearchItem> {
+  const item = itemOf(result);
+  if (result.kind !== "key" || result.serviceKind !== "workflow") return item;
+  const { service, key, scope } = result;
+  const { handlers } = await admin.services.get(service);
+  const handler = handlers.find(({ kind }) => kind === "run")?.name ?? "run";
+  const { items } = await admin.invocations.list({
+    service,
+    handler,
+    key,
+    ...(scope !== undefined && { scope }),
+  });
+  const run = items.find((each) => each.scope === scope);
+  return run === undefined ? item : { ...item, state: stateOf(run), href: linkTo(["invocations", run.id]) };
+}
+
+/** Error messages have no index, so they are searched only if the user selects this item. */
+function errorSearch(text: string): SearchItem {
+  return {
+    title: `Errors that contain "${text}"`,
+    detail: "Filter invocations",
+    icon: "search",
+    href: linkTo(["invocations"], { failureContains: text }),
+    isFallback: true,
   };
 }
 
@@ -33,9 +67,7 @@ function itemOf(result: SearchResult): SearchItem {
         title: `${service}/${key}`,
         detail: `${isWorkflow ? "Workflow" : "Object"}${scope === undefined ? "" : ` in scope ${scope}`}`,
         icon: "key",
-        href: isWorkflow
-          ? linkTo(["invocations"], { service, key, scope })
-          : linkTo(["objects", service, key], { scope }),
+        href: linkTo(["objects", service, key], { scope }),
       };
     }
     case "tag": {

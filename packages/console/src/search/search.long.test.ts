@@ -21,6 +21,7 @@ describe("the search box", IN_BROWSER, () => {
   before(async () => {
     id = await harness.send(["deploy", "web@42", "run"], "web");
     await harness.send(["shop", HOSTILE, "open"]);
+    await harness.send(["bank", "refuse"]);
     await harness.send(["mail", "send"], "acme");
     await harness.reaches("mail", "send", ({ status }) => status === "completed");
   });
@@ -44,8 +45,11 @@ describe("the search box", IN_BROWSER, () => {
       await search(page, text);
       await page.getByRole("option", { name }).click();
     };
-    await open("web@", "deploy/web@42 Workflow");
-    await page.getByRole("row", { name: /deploy\/web@42/ }).waitFor();
+    await open("web@", /^deploy\/web@42 .*Workflow/);
+    await heading(page, "deploy/web@42/run");
+    await open("card declined", /^Errors that contain/);
+    await summary(page, "1 invocation");
+    await page.getByRole("row", { name: /bank\/refuse/ }).waitFor();
     await open("acm", "customer=acme Tag");
     await page.getByRole("row", { name: /mail\/send acme/ }).waitFor();
     await open("<img", /^shop\/<img src=x/);

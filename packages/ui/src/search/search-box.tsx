@@ -17,6 +17,8 @@ export type SearchItem = {
   readonly icon: IconName;
   readonly state?: State;
   readonly href: string;
+  /** True for a further search instead of a match. It is listed last. */
+  readonly isFallback?: boolean;
 };
 
 export type Search = {
@@ -73,7 +75,11 @@ function useResults({ search, pages }: SearchProps, text: string): Results {
     let isCurrent = true;
     const find = async (): Promise<Results> => {
       try {
-        return { text, items: [...(text === "" ? [] : await search.find(text)), ...matchingPages] };
+        const items: SearchItem[] = [...(text === "" ? [] : await search.find(text)), ...matchingPages];
+        return {
+          text,
+          items: items.sort((a, b) => Number(a.isFallback === true) - Number(b.isFallback === true)),
+        };
       } catch (error) {
         return { text, items: matchingPages, error };
       }
@@ -156,7 +162,9 @@ function SearchDialog({ onClose, ...props }: SearchProps & { readonly onClose: (
       </div>
       <ResultList items={items} active={index} onPoint={setActive} onOpen={open} />
       <p role="status">
-        {error !== undefined ? errorText(error) : isCurrent && items.length === 0 && "No matches."}
+        {error !== undefined
+          ? errorText(error)
+          : isCurrent && items.every((item) => item.isFallback) && "No matches."}
       </p>
     </dialog>
   );
