@@ -15,6 +15,7 @@ import { Page, unanswered } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { wordsOf } from "../invocations/journal-rows.ts";
+import { DeploymentName } from "../parts/deployment-name.tsx";
 import { FailureText } from "../parts/failure-text.tsx";
 import { stateOf } from "../parts/invocation-state.ts";
 import { Moment, Target } from "../parts/names.tsx";
@@ -206,7 +207,7 @@ function Run({ title, run, now }: RunProps): JSX.Element {
         {deployment !== undefined && (
           <>
             {" on "}
-            <code>{deployment}</code>
+            <DeploymentName id={deployment} release={run.release} />
           </>
         )}
       </p>

@@ -24,6 +24,7 @@ import { Page, unanswered } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { Blockers, SlotHolders } from "../objects/blockers.tsx";
+import { DeploymentName } from "../parts/deployment-name.tsx";
 import { FailureText } from "../parts/failure-text.tsx";
 import { stateOf } from "../parts/invocation-state.ts";
 import { Moment, ShortId, Target } from "../parts/names.tsx";
@@ -217,7 +218,10 @@ function factsOf(detail: InvocationDetail, now: number): readonly Fact[] {
         </a>
       ),
     ],
-    ["Deployment", deployment === undefined ? undefined : <ShortId id={deployment} />],
+    [
+      "Deployment",
+      deployment === undefined ? undefined : <DeploymentName id={deployment} release={detail.release} />,
+    ],
     ["Scope", named(detail.scope)],
     ["Limit key", named(detail.limitKey)],
     [

@@ -252,6 +252,8 @@ export type DecisionInfo = {
 export type OpenDecision = DecisionInfo & { readonly invocation: InvocationSummary };
 
 export type InvocationDetail = InvocationSummary & {
+  /** The name of the release that runs or ran the invocation, if it has one. */
+  readonly release?: string;
   /** Absent if the invocation is not waiting for another one. */
   readonly blockedBy?: BlockedBy;
   /** While the invocation waits for a concurrency slot, up to ten of the invocations that hold one, oldest first. */

@@ -80,7 +80,7 @@ test("the sentence names two of several waits, and is the same for a suspended a
   const running = await waits(engine, id);
   assert.match(
     running,
-    /^waiting for the result of inv_\w+ \(1s so far\); waiting for the result of inv_\w+ \(1s so far\); and 1 more$/,
+    /^waiting for the result of `counter\/\w+\/hold` \(1s so far\); waiting for the result of `counter\/\w+\/hold` \(1s so far\); and 1 more$/,
   );
   await engine.advance("2m");
   assert.equal(rowOf(engine, id).status, "suspended");
@@ -93,7 +93,7 @@ test("invocations that left a queue early are not counted as ahead", async () =>
   for (let each = 0; each < 5; each++) ids.push((await engine.send(counter.hold, "k")).invocationId);
   const [holder = "", second = "", , , last = ""] = ids;
   await engine.advance("3m");
-  const held = `in the queue of \`counter/k\`, held by ${holder} for 3m`;
+  const held = `in the queue of \`counter/k\`, held by \`hold\` for 3m`;
   assert.equal(await waits(engine, last), `fourth ${held}`);
   await engine.handle(second).cancel();
   assert.equal(await waits(engine, last), `third or earlier ${held}`);

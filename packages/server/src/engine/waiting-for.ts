@@ -29,6 +29,7 @@ import {
 
 import { listed } from "../base/shown-length.ts";
 import { iso } from "../base/shown-time.ts";
+import { releaseName, targetText } from "./invocation-names.ts";
 import { canBeSuperseded, limitWaitText, ordinal } from "./limit-wait.ts";
 
 export type WaitContext = {
@@ -39,8 +40,8 @@ export type WaitContext = {
   readonly awaited: ReadonlyMap<string, AwaitingSet>;
 };
 
-/** One wait, and the phrase that describes it in the summary sentence. */
-type Wait = { readonly info: WaitInfo; readonly sentence: string };
+/** One wait, and the phrase that describes it in the summary sentence. A phrase that reads another row is computed on demand. */
+type Wait = { readonly info: WaitInfo; readonly sentence: string | ((tables: Tables) => string) };
 
 /** The maximum number of waits named in a sentence. The rest are only counted. */
 const PARTS_MAX = 2;
@@ -62,7 +63,9 @@ export function reasonFor(context: WaitContext, row: Readonly<Invocation>): Invo
   const blocked = waits.filter(({ info }) => info.kind === "deployment");
   const shown = blocked.length > 0 ? blocked : waits;
   if (shown.length === 0 || reason === "") return undefined;
-  const parts = shown.slice(0, PARTS_MAX).map(({ sentence }) => sentence);
+  const parts = shown
+    .slice(0, PARTS_MAX)
+    .map(({ sentence }) => (typeof sentence === "string" ? sentence : sentence(context.tables)));
   const others = shown.length - parts.length;
   return {
     kind: blocked.length > 0 ? "no-process" : reason,
@@ -176,7 +179,10 @@ function lockWait({ tables, now }: WaitContext, row: Readonly<Invocation>): Wait
   const { ahead, isExact } = object === undefined ? NOBODY_AHEAD : aheadOf(object, row.inboxSeq);
   const others = `, behind ${isExact ? "" : "at most "}${ahead} ${ahead === 1 ? "other" : "others"}`;
   const place = `${ordinal(ahead + 1)}${isExact ? "" : " or earlier"} in the queue of \`${service}/${key}\``;
-  const held = holder === undefined ? "" : `, held by ${holder.id} for ${lasted(heldSince(holder), now)}`;
+  const held =
+    holder === undefined
+      ? ""
+      : `, held by \`${holder.target.handler}\` for ${lasted(heldSince(holder), now)}`;
   return {
     info: {
       kind: "lock",
@@ -230,7 +236,7 @@ function deploymentWaits({ tables, unreachable }: WaitContext, row: Readonly<Inv
   if (!unreachable.has(deployment)) return [];
   return wait(
     `deployment ${deployment} is unreachable`,
-    `deployment ${deployment} is unreachable at ${known.url}`,
+    `deployment ${releaseName(tables, row) ?? deployment} is unreachable at ${known.url}`,
   );
 }
 
@@ -284,7 +290,7 @@ function operationWait(operation: OpenOperation, now: number): Wait {
       const attached = kind === "call" ? "" : ", to which it is attached";
       return {
         info: { kind: "call", detail: `the result of ${detail}${attached}`, since, invocationId: detail },
-        sentence: `waiting for the result of ${detail}${attached} ${long}`,
+        sentence: (tables) => `waiting for the result of ${calleeName(tables, detail)}${attached} ${long}`,
       };
     }
     case "remote":
@@ -308,6 +314,12 @@ function operationWait(operation: OpenOperation, now: number): Wait {
     case "run":
       return stepWait(operation, now);
   }
+}
+
+/** Falls back to the ID if the callee belongs to another partition. */
+function calleeName(tables: Tables, id: string): string {
+  const callee = tables.invocations.get(id);
+  return callee === undefined ? id : `\`${targetText(callee.target)}\``;
 }
 
 function stepWait(operation: OpenOperation, now: number): Wait {

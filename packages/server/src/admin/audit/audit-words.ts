@@ -21,8 +21,8 @@ import {
 } from "@holdfast/protocol";
 
 import { iso } from "../../base/shown-time.ts";
+import { targetText } from "../../engine/invocation-names.ts";
 import type { ActionRequest } from "../actions/action-request.ts";
-import { targetText } from "../invocations/invocation-view.ts";
 import type { AuditEntryText } from "./audit-log.ts";
 
 type Of<Kind> = Extract<RecordBody, { readonly kind: Kind }>;

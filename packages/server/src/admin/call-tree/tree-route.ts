@@ -13,6 +13,7 @@ import {
 import { listed } from "../../base/shown-length.ts";
 import { iso } from "../../base/shown-time.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
+import { targetText } from "../../engine/invocation-names.ts";
 import { reasonFor, type WaitContext } from "../../engine/waiting-for.ts";
 import {
   param,
@@ -23,7 +24,7 @@ import {
   type AdminExchange,
 } from "../exchange.ts";
 import { requireInvocationId } from "../invocations/invocation-lookup.ts";
-import { at, restartedAs, targetText, waitContextOf } from "../invocations/invocation-view.ts";
+import { at, restartedAs, waitContextOf } from "../invocations/invocation-view.ts";
 import { askOwners, type Part } from "../partitions/gather.ts";
 import { failureOf, TreeRows } from "./tree-rows.ts";
 import { TreeSelection, type Branch } from "./tree-selection.ts";

@@ -4,10 +4,10 @@ import type { Invocation } from "@holdfast/engine";
 import { HoldfastError, parseInvocationId } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
+import { targetText } from "../../engine/invocation-names.ts";
 import { wholeDeploymentId } from "../deployments/deployment-lookup.ts";
 import { askAll, askOwner, gather, type Part } from "../partitions/gather.ts";
 import type { ReadFilter } from "./invocation-search.ts";
-import { targetText } from "./invocation-view.ts";
 
 const ID_LENGTH = 38;
 const CANDIDATES_SHOWN = 5;

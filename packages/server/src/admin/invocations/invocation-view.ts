@@ -6,7 +6,6 @@ import {
   splitStreamKey,
   type Invocation,
   type InvocationEvent as EngineEvent,
-  type Target,
 } from "@holdfast/engine";
 import {
   flowOf,
@@ -21,6 +20,7 @@ import { detailed, DETAILED_LENGTH_MAX, listed, LISTED_LENGTH_MAX } from "../../
 import { iso } from "../../base/shown-time.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { attemptFailure, failureInfo } from "../../engine/failure-view.ts";
+import { releaseName, targetText } from "../../engine/invocation-names.ts";
 import { reasonFor, waitingFor, type WaitContext } from "../../engine/waiting-for.ts";
 import { JournalFacts } from "./journal-facts.ts";
 import { journalPage, PAGE_ENTRIES_MAX } from "./journal-page.ts";
@@ -95,7 +95,9 @@ export async function detailOf(
   const summary = summaryOf(context, row, DETAILED);
   const events = row.events.map(eventInfo);
   const streams = row.extras?.streams?.map(({ key }) => splitStreamKey(key));
+  const release = releaseName(context.tables, row);
   const rest = {
+    ...(release === undefined ? {} : { release }),
     journalKept: row.journalLength > 0,
     journalBytes: row.journalBytes,
     breaks: row.breaks.map(({ why, from, to }) => ({ why, from: iso(from), ...at("to", to) })),
@@ -115,10 +117,6 @@ export async function detailOf(
     ...rest,
     ...facts.found,
   };
-}
-
-export function targetText({ service, handler, key, kind }: Target): string {
-  return kind === "plain" ? `${service}/${handler}` : `${service}/${listed(key)}/${handler}`;
 }
 
 function outcomeOf(

@@ -1,0 +1,20 @@
+/** The names that identify an invocation's handler and code to an operator. */
+
+import { releaseHistory, type Invocation, type Tables, type Target } from "@holdfast/engine";
+
+import { listed } from "../base/shown-length.ts";
+
+export function targetText({ service, handler, key, kind }: Target): string {
+  return kind === "plain" ? `${service}/${handler}` : `${service}/${listed(key)}/${handler}`;
+}
+
+/** A deployment's code can be replaced, so a completed invocation has the release of the time at which it completed. */
+export function releaseName(
+  tables: Tables,
+  { target, deployment, completedAt }: Readonly<Invocation>,
+): string | undefined {
+  const release = releaseHistory(tables, target.service)?.releases.findLast(
+    (each) => each.deployment === deployment && (completedAt === 0 || each.registeredAt <= completedAt),
+  );
+  return release?.label ?? release?.reported;
+}
