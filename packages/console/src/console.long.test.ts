@@ -198,11 +198,11 @@ describe("the console", IN_BROWSER, () => {
     assert.notEqual((await harness.find("bank", "charge")).status, "completed");
     await enter("Kill…");
     await enter("Kill invocation");
-    await summary(page, /^Failed after/);
+    await summary(page, /^Killed after/);
     assert.equal((await harness.find("bank", "charge")).result, "failure");
     await enter("Restart…");
     await enter("Restart");
-    await summary(page, /^(?!Failed)/);
+    await summary(page, /^(?!Killed)/);
     const { restartedFrom } = await harness.find("bank", "charge");
     assert.equal(restartedFrom, id);
   });

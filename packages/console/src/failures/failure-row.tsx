@@ -4,7 +4,7 @@ import { inOneLine } from "@holdfast/protocol";
 import { Badge, linkTo, Name, shownCount, shownMoment, Sparkline, type State } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { FAILED } from "../parts/invocation-state.ts";
+import { CANCELLED, FAILED } from "../parts/invocation-state.ts";
 import { Moment } from "../parts/names.tsx";
 import { TagCounts } from "../parts/tags.tsx";
 import { TryAgain } from "./try-again.tsx";
@@ -26,7 +26,7 @@ export function FailureRow({ group, report, now, onDone }: FailureRowProps): JSX
   const left = count - repeated;
   return (
     <li>
-      <Badge {...(open === count ? IN_FLIGHT : FAILED)} />
+      <Badge {...(open === count ? IN_FLIGHT : group.byRequest === true ? CANCELLED : FAILED)} />
       <div class="cause">
         <a class="name" href={linkTo(["invocations"], { failureGroup: id })} title={inOneLine(message)}>
           <bdi>{message === "" ? "(no message)" : inOneLine(message)}</bdi>

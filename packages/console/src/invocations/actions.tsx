@@ -48,6 +48,7 @@ function jsonOf(text: string): unknown {
 }
 
 const FROM_FAILED: Restart = { title: "Restart from the failed step?", fromCommand: "failed" };
+const FROM_STOP: Restart = { title: "Restart where the invocation stopped?", fromCommand: "failed" };
 const FROM_INPUT: Restart = { title: "Restart from the beginning?", fromCommand: 0 };
 
 type ActionsProps = {
@@ -134,7 +135,7 @@ function Offers({ detail, onDone, onRestart }: ActionsProps): JSX.Element {
 
 /** The restart actions for a completed invocation. */
 function Restarts({
-  detail: { status, result, journalKept, restartedAs, journal },
+  detail: { status, result, journalKept, restartedAs, journal, endedBy, attempt },
   onRestart,
 }: Omit<ActionsProps, "onDone">): JSX.Element | null {
   if (status !== "completed" || !journalKept) return null;
@@ -146,7 +147,10 @@ function Restarts({
   };
   return (
     <>
-      {result === "failure" && (
+      {endedBy !== undefined && attempt > 0 && (
+        <button onClick={() => onRestart(FROM_STOP)}>Restart where it stopped…</button>
+      )}
+      {result === "failure" && endedBy === undefined && (
         <button class={restartedAs === undefined ? "main" : undefined} onClick={() => onRestart(FROM_FAILED)}>
           Restart from failed step…
         </button>

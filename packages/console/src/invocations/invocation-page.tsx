@@ -127,6 +127,8 @@ function summaryOf(detail: InvocationDetail): string {
   const sentence = sentenceOf(detail);
   if (status === "completed") {
     const took = shownDuration(Date.parse(completedAt ?? createdAt) - Date.parse(createdAt));
+    if (detail.endedBy !== undefined)
+      return `${stateOf(detail).word} ${detail.attempt === 0 ? "before it started" : `after ${took}`}`;
     return result === "failure" ? `Failed after ${took}: ${sentence}` : `Succeeded after ${took}`;
   }
   return sentence === "" ? "Running" : sentence;
@@ -137,12 +139,23 @@ function Failure({ detail }: { readonly detail: InvocationDetail }): JSX.Element
   const { failure, lastFailure, status, journal } = detail;
   const shown = failure ?? (status === "completed" ? undefined : lastFailure);
   if (shown === undefined) return null;
+  if (detail.endedBy !== undefined) return <Ending detail={detail} />;
   const step = journal.findLast((entry) => isFailingStep(entry, detail));
   return (
     <section class={failure === undefined ? "notice retry" : "notice stop"}>
       <h2>{failure === undefined ? "Last failure" : "Failure"}</h2>
       <FailureText failure={shown} />
       {step?.executions !== undefined && <Executions step={step} />}
+    </section>
+  );
+}
+
+/** Shows the error of a cancelled or killed invocation. It can name a replacing call, or steps that were not undone. */
+function Ending({ detail: { failure } }: { readonly detail: InvocationDetail }): JSX.Element {
+  return (
+    <section class={failure?.hint === undefined ? "notice" : "notice retry"}>
+      <h2>Returned to callers</h2>
+      {failure && <FailureText failure={failure} />}
     </section>
   );
 }

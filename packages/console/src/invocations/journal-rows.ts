@@ -16,6 +16,8 @@ export type JournalRow = {
   readonly fill: Fill;
   /** True if the outcome is a failure. The handler may have caught it. */
   readonly hasFailed?: boolean;
+  /** Set instead of `hasFailed` if the invocation or the callee was cancelled or killed. */
+  readonly endedBy?: "cancel" | "kill";
   /** True if the invocation completed before this command had a result. */
   readonly wasLeft?: boolean;
   readonly from: number;
@@ -97,12 +99,20 @@ export function journalRows(
           }
         : {}),
       ...(outcome === undefined ? {} : { outcome }),
-      ...((outcome?.failure ?? entry.failure) === undefined ? {} : { hasFailed: true, fill: "stop" }),
+      ...((outcome?.failure ?? entry.failure) === undefined ? {} : failureFields(entry, detail)),
       ...(isNewAttempt ? { attempt } : {}),
     });
   }
   addEventsUntil(Number.POSITIVE_INFINITY);
   return [...rows, ...waitRows(detail)];
+}
+
+function failureFields(
+  entry: JournalEntryInfo,
+  detail: InvocationDetail,
+): Pick<JournalRow, "hasFailed" | "endedBy" | "fill"> {
+  const { endedBy } = entry.type === "Output" ? detail : entry;
+  return endedBy === undefined ? { hasFailed: true, fill: "stop" } : { endedBy, fill: "rest" };
 }
 
 function entryRow(entry: JournalEntryInfo): JournalRow {

@@ -142,6 +142,7 @@ function Row({ row, scale, now, ...rest }: RowProps): JSX.Element {
         {failures !== undefined && failures > 0 && <em class="retry">failed {counted(failures, "time")}</em>}
         {isRepeated && command !== undefined && <em class="retry">executed {executedTimes(command)}</em>}
         {hasFailed === true && <em class="stop">failed</em>}
+        {row.endedBy !== undefined && <em>{row.endedBy === "kill" ? "killed" : "cancelled"}</em>}
         {row.wasLeft === true && <em>no result</em>}
         {attempt !== undefined && <em>attempt {attempt}</em>}
       </span>

@@ -40,7 +40,7 @@ type RunAgainProps = {
   readonly onClose: () => void;
 };
 
-export function RunAgain({ detail: { id }, asked, onClose }: RunAgainProps): JSX.Element {
+export function RunAgain({ detail: { id, endedBy }, asked, onClose }: RunAgainProps): JSX.Element {
   const { admin } = useSession();
   const [plan, setPlan] = useState<InvocationActionResponse>();
   const { isBusy, problem, perform, submitting } = useWork();
@@ -70,6 +70,12 @@ export function RunAgain({ detail: { id }, asked, onClose }: RunAgainProps): JSX
     <Dialog isFinal aria-labelledby="run-again" onClose={onClose}>
       <Form class="run-again" onSubmit={submit}>
         <h2 id="run-again">{title}</h2>
+        {endedBy !== undefined && (
+          <p class="notice retry">
+            This invocation was {endedBy === "kill" ? "killed" : "cancelled"}. A restart performs the work
+            that was stopped.
+          </p>
+        )}
         <p>
           A restart creates a new invocation on the latest deployment. The original invocation is not changed.
         </p>

@@ -19,13 +19,17 @@ const BY_REASON: Readonly<Record<WaitReason, State>> = {
 };
 export const DONE: State = { word: "Succeeded", mark: "done" };
 export const FAILED: State = { word: "Failed", mark: "fail" };
+export const CANCELLED: State = { word: "Cancelled", mark: "cancelled" };
+const KILLED: State = { word: "Killed", mark: "stopped" };
 
 export function stateOf({
   status,
   result,
+  endedBy,
   reason,
   waitingFor,
-}: Pick<InvocationSummary, "status" | "result" | "reason" | "waitingFor">): State {
+}: Pick<InvocationSummary, "status" | "result" | "endedBy" | "reason" | "waitingFor">): State {
+  if (endedBy !== undefined) return endedBy === "kill" ? KILLED : CANCELLED;
   if (status === "completed") return result === "failure" ? FAILED : DONE;
   // Promises and events share one wait reason.
   const wait = waitingFor?.find(({ kind }) => kind === "event" || kind === "promise" || kind === "awakeable");

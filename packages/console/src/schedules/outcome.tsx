@@ -4,7 +4,7 @@ import { counted } from "@holdfast/protocol";
 import { Badge, Name, type State } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { DONE, FAILED, RUNS } from "../parts/invocation-state.ts";
+import { CANCELLED, DONE, FAILED, RUNS } from "../parts/invocation-state.ts";
 
 export function Outcome({ time }: { readonly time: ScheduleTime }): JSX.Element {
   const { count, countIsMinimum, reason } = time;
@@ -29,6 +29,6 @@ function stateOf({ outcome, result }: ScheduleTime): State {
   if (outcome === "missed") return { word: "Missed", mark: "fail" };
   if (outcome === "skipped") return { word: "Skipped", mark: "cancelled" };
   if (outcome === "waiting") return { word: "Waiting", mark: "queue" };
-  if (result === "cancelled") return { word: "Cancelled", mark: "cancelled" };
+  if (result === "cancelled") return CANCELLED;
   return result === undefined ? RUNS : result === "failed" ? FAILED : DONE;
 }

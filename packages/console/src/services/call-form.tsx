@@ -139,13 +139,11 @@ function Outcome({ sent: { id, isKnown } }: { readonly sent: Sent }): JSX.Elemen
         {value === undefined
           ? error !== undefined && errorText(error)
           : isDone
-            ? value.result === "failure"
-              ? "Failed."
-              : "Succeeded."
+            ? `${stateOf(value).word}.`
             : sentenceOf(value) || "Running."}{" "}
         <a href={linkTo(["invocations", id])}>View invocation</a>
       </p>
-      {value?.failure !== undefined && <FailureText failure={value.failure} />}
+      {value?.failure !== undefined && value.endedBy === undefined && <FailureText failure={value.failure} />}
       {isDone && output !== undefined && <StoredValue label="Result" value={output} />}
     </div>
   );

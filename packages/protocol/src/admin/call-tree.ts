@@ -11,6 +11,7 @@ export type CallTreeNode = Pick<
   | "key"
   | "status"
   | "result"
+  | "endedBy"
   | "reason"
   | "retryCount"
   | "createdAt"

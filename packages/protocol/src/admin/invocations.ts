@@ -123,6 +123,8 @@ export type InvocationSummary = {
   /** The id of the invocation's latest restart. */
   readonly restartedAs?: string;
   readonly result?: "success" | "failure";
+  /** Set if the failure is the result of cancelling or killing this invocation, as opposed to one of its callees. */
+  readonly endedBy?: "cancel" | "kill";
   /** The failure that the invocation completed with. */
   readonly failure?: FailureInfo;
   readonly journalEntries: number;
@@ -170,6 +172,8 @@ export type JournalEntryInfo = {
   readonly cause?: string;
   /** The invocation that the command called, sent or signaled. */
   readonly invocationId?: string;
+  /** In invocation details, set if the awaited callee was cancelled or killed, and is retained in the same partition. */
+  readonly endedBy?: "cancel" | "kill";
   readonly inputHash?: number;
   /** For a step, the idempotency key that its function receives. Absent with Restate's SDKs. */
   readonly idempotencyKey?: string;

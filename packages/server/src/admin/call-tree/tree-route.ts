@@ -23,6 +23,7 @@ import {
   type AdminAnswer,
   type AdminExchange,
 } from "../exchange.ts";
+import { endedBy } from "../invocations/ended-by.ts";
 import { requireInvocationId } from "../invocations/invocation-lookup.ts";
 import { at, restartedAs, waitContextOf } from "../invocations/invocation-view.ts";
 import { askOwners, type Part } from "../partitions/gather.ts";
@@ -146,6 +147,7 @@ function invocationFields(context: WaitContext, row: Readonly<Invocation>): Node
     ...(target.kind === "plain" ? {} : { key: listed(target.key) }),
     status: row.status,
     ...(result === undefined ? {} : { result: result.kind === "failure" ? "failure" : "success" }),
+    ...endedBy(row),
     ...(reason === undefined ? {} : { reason }),
     retryCount: row.retryCount,
     createdAt: iso(row.createdAt),

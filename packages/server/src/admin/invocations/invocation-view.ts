@@ -22,6 +22,7 @@ import type { EngineAccess } from "../../engine/engine-access.ts";
 import { attemptFailure, failureInfo } from "../../engine/failure-view.ts";
 import { releaseName, targetText } from "../../engine/invocation-names.ts";
 import { reasonFor, waitingFor, type WaitContext } from "../../engine/waiting-for.ts";
+import { endedBy, withCalleeEndings } from "./ended-by.ts";
 import { JournalFacts } from "./journal-facts.ts";
 import { journalPage, PAGE_ENTRIES_MAX } from "./journal-page.ts";
 
@@ -81,6 +82,7 @@ export function summaryOf(
     ...(row.source.kind === "restart" ? { restartedFrom: row.source.id } : {}),
     ...restartedAs(row),
     ...outcomeOf(row, lengthMax),
+    ...endedBy(row),
     journalEntries: row.journalLength,
     ...(row.cancelledInAttempt > 0 ? { cancelRequested: true } : {}),
   };
@@ -110,7 +112,7 @@ export async function detailOf(
   return {
     ...summary,
     ...(lastFailure === undefined ? {} : { lastFailure: facts.placed(lastFailure) }),
-    journal,
+    journal: withCalleeEndings(engine.tables, journal),
     events: events.map((event) =>
       event.failure === undefined ? event : { ...event, failure: facts.placed(event.failure) },
     ),

@@ -1,0 +1,26 @@
+/** Distinguishes cancelled and killed invocations from failed ones. All of them have the result "failure". */
+
+import { endedByRequest, type Invocation, type Tables } from "@holdfast/engine";
+import { KILLED, type InvocationSummary, type JournalEntryInfo } from "@holdfast/protocol";
+
+export function endedBy(row: Readonly<Invocation>): Pick<InvocationSummary, "endedBy"> {
+  if (row.result?.kind !== "failure" || !endedByRequest(row)) return {};
+  // This stored constant is the only record of a kill. An error that a handler throws has metadata, except with Restate's SDKs.
+  const { message, metadata = [] } = row.result.failure;
+  if (message === KILLED && metadata.length === 0) return { endedBy: "kill" };
+  // A handler that ran without receiving a cancellation has thrown an error of its own, or that of a callee.
+  return row.attempt === 0 || row.cancelledInAttempt > 0 ? { endedBy: "cancel" } : {};
+}
+
+/** Marks the calls whose callees were cancelled or killed. `journal` must start at the first entry. */
+export function withCalleeEndings(
+  tables: Tables,
+  journal: readonly JournalEntryInfo[],
+): readonly JournalEntryInfo[] {
+  return journal.map((entry) => {
+    const { invocationId, completedBy = -1 } = entry;
+    if (invocationId === undefined || journal[completedBy]?.failure === undefined) return entry;
+    const callee = tables.invocations.get(invocationId);
+    return callee === undefined ? entry : { ...entry, ...endedBy(callee) };
+  });
+}
