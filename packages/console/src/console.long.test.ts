@@ -125,8 +125,8 @@ describe("the console", IN_BROWSER, () => {
     await page.getByText("vera, viewer").waitFor();
     await page.getByText("The viewer role has read-only access.").waitFor();
     await page.locator(".journal summary").first().click();
-    await page.getByText("Your role cannot view inputs and results.").waitFor();
-    assert.equal(await page.getByRole("button", { name: /^(Pause|Cancel…|Kill…|Resolve)$/ }).count(), 0);
+    await page.locator(".journal").getByText("Your role cannot view inputs and results.").waitFor();
+    assert.equal(await page.getByRole("button", { name: /^(Pause|Cancel…|Kill…|Resolve…)$/ }).count(), 0);
   });
 
   test("an operator sees why an invocation waits, and what it has done and called", async () => {
@@ -184,7 +184,7 @@ describe("the console", IN_BROWSER, () => {
     const { id } = await harness.find("bank", "charge");
     const page = await harness.open(`/invocations/${id}`, TOKENS["otto:operator"]);
     const enter = async (name: string): Promise<void> => {
-      await page.getByRole("button", { name, exact: true }).focus();
+      await page.getByRole("button", { name, exact: true, disabled: false }).focus();
       await page.keyboard.press("Enter");
     };
     await enter("Pause");

@@ -7,6 +7,7 @@ import { useState } from "preact/hooks";
 import { Page, unanswered } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
+import { InvocationInput } from "../invocations/invocation-values.tsx";
 import { waitState } from "../parts/invocation-state.ts";
 import { Moment, Target } from "../parts/names.tsx";
 import { Problem } from "../parts/use-work.tsx";
@@ -144,6 +145,7 @@ function Decision({ decision, isGone, now, onToggle, onDone }: DecisionProps): J
               )}
               . <a href={linkTo(["invocations", invocation.id])}>View invocation</a>
             </p>
+            <InvocationInput id={invocation.id} />
             <DecisionForm decision={decision} workflow={invocation} onDone={onDone} />
           </div>
         )}

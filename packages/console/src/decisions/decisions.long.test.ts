@@ -56,6 +56,7 @@ describe("decisions in the console", IN_BROWSER, () => {
     const page = await harness.open("/decisions");
     await summary(page, /^3 promises are pending, the oldest for/);
     await page.getByText("Ship it to everybody?").click();
+    assert.equal(await page.getByLabel("Input").innerText(), '"approval"');
     await page.getByText(/left$/).first().waitFor();
     const form = page.getByRole("form", { name: "Promise: approval" });
     const resolve = form.getByRole("button", { name: "Resolve" });

@@ -9,6 +9,7 @@ import { useState } from "preact/hooks";
 
 import { useMay, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
+import { InvocationInput } from "../invocations/invocation-values.tsx";
 import { DecisionForm } from "./decision-form.tsx";
 
 type AheadProps = { readonly detail: InvocationDetail; readonly onDone: () => void };
@@ -50,6 +51,7 @@ function Ahead({ detail, onDone }: AheadProps): JSX.Element {
           </button>
         ))}
       </div>
+      {chosen !== undefined && <InvocationInput id={detail.id} />}
       {chosen !== undefined && (
         <DecisionForm
           key={chosen}

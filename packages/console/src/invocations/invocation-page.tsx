@@ -32,6 +32,7 @@ import { sentenceOf } from "../parts/sentence.ts";
 import { TagLink } from "../parts/tags.tsx";
 import { Actions } from "./actions.tsx";
 import { CallTree } from "./call-tree.tsx";
+import { InvocationValues } from "./invocation-values.tsx";
 import { isFailingStep } from "./journal-rows.ts";
 import { Executions, Journal } from "./journal.tsx";
 import { RunAgain, type Restart } from "./run-again.tsx";
@@ -77,8 +78,9 @@ export function InvocationPage({ id, query }: InvocationPageProps): JSX.Element 
         <RunAgain detail={value} asked={restart} onClose={() => setRestart(undefined)} />
       )}
       {value.status === "scheduled" && <StartTime detail={value} onDone={askAgain} />}
-      <InvocationDecisions decisions={value.decisions ?? []} invocation={value} onDone={askAgain} />
       <Failure detail={value} />
+      <InvocationValues key={value.id} detail={value} />
+      <InvocationDecisions decisions={value.decisions ?? []} invocation={value} onDone={askAgain} />
       {value.blockedBy !== undefined && <Blockers by={value.blockedBy} />}
       {value.slotHolders !== undefined && <SlotHolders holders={value.slotHolders} />}
       <Facts facts={factsOf(value, at)} />

@@ -116,20 +116,13 @@ function Outcome({ sent: { id, isKnown } }: { readonly sent: Sent }): JSX.Elemen
   const { value, error } = useAnswer(
     async () => {
       const detail = await admin.invocations.get(id);
-      if (detail.status !== "completed") return detail;
-      setIsOver(true);
-      // The result is at the end of the journal.
-      const { journal, journalEntries } = detail;
-      if (journal.length >= journalEntries) return detail;
-      return {
-        ...detail,
-        journal: (await admin.invocations.journal(id, { from: journalEntries - 1 })).items,
-      };
+      setIsOver(detail.status === "completed");
+      return detail;
     },
     [id],
     isOver ? undefined : EVERY_MS,
   );
-  const output = value?.journal.findLast(({ type }) => type === "Output")?.value;
+  const output = value?.value;
   const isDone = value?.status === "completed";
   return (
     <div role="status" class="outcome">

@@ -258,6 +258,8 @@ export type OpenDecision = DecisionInfo & { readonly invocation: InvocationSumma
 export type InvocationDetail = InvocationSummary & {
   /** The name of the release that runs or ran the invocation, if it has one. */
   readonly release?: string;
+  /** The result of an invocation that succeeded. It remains available after the journal has been removed. */
+  readonly value?: ValuePreview;
   /** Absent if the invocation is not waiting for another one. */
   readonly blockedBy?: BlockedBy;
   /** While the invocation waits for a concurrency slot, up to ten of the invocations that hold one, oldest first. */

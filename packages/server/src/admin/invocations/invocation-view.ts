@@ -22,6 +22,7 @@ import type { EngineAccess } from "../../engine/engine-access.ts";
 import { attemptFailure, failureInfo } from "../../engine/failure-view.ts";
 import { releaseName, targetText } from "../../engine/invocation-names.ts";
 import { reasonFor, waitingFor, type WaitContext } from "../../engine/waiting-for.ts";
+import { previewOf } from "../value-preview.ts";
 import { endedBy, withCalleeEndings } from "./ended-by.ts";
 import { JournalFacts } from "./journal-facts.ts";
 import { journalPage, PAGE_ENTRIES_MAX } from "./journal-page.ts";
@@ -100,6 +101,7 @@ export async function detailOf(
   const release = releaseName(context.tables, row);
   const rest = {
     ...(release === undefined ? {} : { release }),
+    ...(row.result?.kind === "value" ? { value: previewOf(row.result.value) } : {}),
     journalKept: row.journalLength > 0,
     journalBytes: row.journalBytes,
     breaks: row.breaks.map(({ why, from, to }) => ({ why, from: iso(from), ...at("to", to) })),
