@@ -1,10 +1,11 @@
 /** Resolves a promise or awakeable with a value, or rejects it with a reason. Both actions ask for confirmation. */
 import type { AdminClient, DecisionInfo } from "@holdfast/client";
 import { shownLine } from "@holdfast/protocol";
-import { Form, Question, useConfirmation } from "@holdfast/ui";
+import { errorText, Form, Question, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
+import { requireReadableNumbers } from "../forms/large-numbers.ts";
 import { useValueForm } from "../forms/value-form.tsx";
 import { useMay, useSession } from "../frame/session.ts";
 import { StoredValue } from "../parts/stored-value.tsx";
@@ -13,7 +14,7 @@ import { previewOf } from "../parts/value-text.ts";
 
 type DecisionFormProps = {
   readonly decision: Pick<DecisionInfo, "promise" | "awakeable" | "schema">;
-  /** The workflow run that owns the promise. Not used for an awakeable. */
+  /** The invocation that receives the outcome. A promise belongs to its workflow. */
   readonly workflow: { readonly service: string; readonly key?: string; readonly scope?: string };
   readonly onDone: (said: string) => void;
 };
@@ -22,7 +23,7 @@ export function DecisionForm({ decision, workflow, onDone }: DecisionFormProps):
   const { admin } = useSession();
   const { promise, awakeable = "", schema } = decision;
   const value = useValueForm(schema === true ? undefined : schema, "Value");
-  const { isBusy, problem, perform } = useWork();
+  const { isBusy, problem, setProblem, perform } = useWork();
   const { ask, dialog } = useConfirmation();
   const [isRejecting, setIsRejecting] = useState(false);
   const mayAct = useMay("operator");
@@ -42,9 +43,10 @@ export function DecisionForm({ decision, workflow, onDone }: DecisionFormProps):
         if (!value.refuse(error)) throw error;
       }
     });
-  const confirmValue = (): void => {
+  const confirmValue = async (): Promise<void> => {
     const entered = value.read();
     if (entered === undefined) return;
+    await requireReadableNumbers(admin, workflow.service, entered.text);
     ask({
       title: `Resolve ${subject}?`,
       text: `The handler continues ${entered.text === "" ? "without a value" : "with this value"}. You cannot change the outcome afterwards.`,
@@ -57,16 +59,13 @@ export function DecisionForm({ decision, workflow, onDone }: DecisionFormProps):
   if (!mayAct) return <p class="lead">You need the operator role to resolve or reject this promise.</p>;
   return (
     <>
-      <Form class="decision" onSubmit={confirmValue} aria-label={`Promise: ${name}`}>
+      <Form
+        class="decision"
+        onSubmit={() => void confirmValue().catch((error) => setProblem(errorText(error)))}
+        aria-label={`Promise: ${name}`}
+      >
         {value.fields}
-        <div class="actions">
-          <button class="main" disabled={isBusy}>
-            Resolve…
-          </button>
-          <button type="button" disabled={isBusy} onClick={() => setIsRejecting(true)}>
-            Reject…
-          </button>
-        </div>
+        <Buttons isBusy={isBusy} onReject={() => setIsRejecting(true)} />
         <Problem text={problem} />
       </Form>
       {dialog}
@@ -78,6 +77,25 @@ export function DecisionForm({ decision, workflow, onDone }: DecisionFormProps):
         />
       )}
     </>
+  );
+}
+
+function Buttons({
+  isBusy,
+  onReject,
+}: {
+  readonly isBusy: boolean;
+  readonly onReject: () => void;
+}): JSX.Element {
+  return (
+    <div class="actions">
+      <button class="main" disabled={isBusy}>
+        Resolve…
+      </button>
+      <button type="button" disabled={isBusy} onClick={onReject}>
+        Reject…
+      </button>
+    </div>
   );
 }
 

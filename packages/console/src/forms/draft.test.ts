@@ -121,9 +121,15 @@ test("anything that a schema does not describe is entered as JSON, and no schema
   assert.equal(valueOf(fieldOf(undefined), EMPTY, false).value, undefined);
 });
 
-test("an integer that the form would round is a problem", () => {
-  for (const schema of [z.number(), z.array(z.number())]) {
-    const { problems } = valueOf(fieldOf(z.toJSONSchema(schema)), { ...EMPTY, text: "9007199254740993" });
-    assert.match(problems.get("") ?? "", /JavaScript rounds to 9007199254740992/);
-  }
+test("a field keeps every digit of a number", () => {
+  for (const [type, text, expected] of [
+    ["integer", "9223372036854775807", "9223372036854775807"],
+    ["integer", "1e3", "1000"],
+    ["integer", "000", "0"],
+    ["integer", "1.00000000000000000001", undefined],
+    ["number", " +.12345678901234567891", "0.12345678901234567891"],
+    ["number", "-.", undefined],
+    ["array", "[9007199254740993]", "[9007199254740993]"],
+  ])
+    assert.equal(JSON.stringify(valueOf(fieldOf({ type }), { ...EMPTY, text }).value), expected);
 });

@@ -1,7 +1,8 @@
 /** Models the input that the user has entered so far, and converts it to a value. */
-import { roundedInteger, roundedIntegerMessage } from "@holdfast/protocol";
+import { isSameJson } from "@holdfast/protocol";
 
 import type { Field, NamedField } from "./field.ts";
+import { typedJson } from "./typed-json.ts";
 
 export type Draft = {
   /** The entered text for strings, numbers and JSON, or the selected index for choices. "" if nothing was entered. */
@@ -110,15 +111,8 @@ function read(
       const chosen = field.variants[Number(text)];
       return chosen && read(chosen.field, draft.parts[text] ?? EMPTY, true, at, problems);
     }
-    case "json": {
-      const rounded = roundedInteger(new TextEncoder().encode(text));
-      if (rounded !== undefined) return problem(roundedIntegerMessage("This value", rounded));
-      try {
-        return JSON.parse(text) as unknown;
-      } catch {
-        return problem('Invalid JSON. Strings need double quotes, as in "yes".');
-      }
-    }
+    case "json":
+      return readJson(text, problem);
     case "number":
       return readNumber(field, text, problem);
     case "text": {
@@ -160,18 +154,36 @@ function readNumber(
   { limits, isWhole }: Extract<Field, { readonly kind: "number" }>,
   text: string,
   problem: (message: string) => undefined,
-): number | undefined {
-  const number = Number(text);
+): unknown {
+  const source = jsonNumber(text);
+  const number = Number(source);
   const { minimum, maximum, exclusiveMinimum: above, exclusiveMaximum: below } = limits;
-  if (!Number.isFinite(number)) return problem(`${shown(text)} is not a number.`);
-  if (isWhole && !Number.isSafeInteger(number)) return problem(`${text.trim()} is not an integer.`);
-  const rounded = roundedInteger(new TextEncoder().encode(text));
-  if (rounded !== undefined) return problem(roundedIntegerMessage("This value", rounded));
+  if (source === undefined || !Number.isFinite(number)) return problem(`${shown(text)} is not a number.`);
+  const exact = readJson(source, problem);
+  const isSafeInteger = Number.isSafeInteger(number) && isSameJson(exact, number);
+  if (isWhole && !isSafeInteger && !/^-?\d+$/.test(source))
+    return problem(`${text.trim()} is not an integer.`);
   if (minimum !== undefined && number < minimum) return problem(`The value must be at least ${minimum}.`);
   if (maximum !== undefined && number > maximum) return problem(`The value must be at most ${maximum}.`);
   if (above !== undefined && number <= above) return problem(`The value must be greater than ${above}.`);
   if (below !== undefined && number >= below) return problem(`The value must be less than ${below}.`);
-  return number;
+  return isSafeInteger ? number : exact;
+}
+
+/** Converts a decimal number such as "+.5" or "007" to JSON notation, without changing its significant digits. */
+function jsonNumber(text: string): string | undefined {
+  const match = /^(?:\+|(-))?(?=\.?\d)0*(\d*)(?:\.(\d*))?(e[+-]?\d+)?$/i.exec(text.trim());
+  if (match === null) return undefined;
+  const [, sign = "", integer = "", fraction = "", exponent = ""] = match;
+  return `${sign}${integer || "0"}${fraction && `.${fraction}`}${exponent}`;
+}
+
+function readJson(text: string, problem: (message: string) => undefined): unknown {
+  try {
+    return typedJson(text);
+  } catch (error) {
+    return problem((error as Error).message);
+  }
 }
 
 function shown(text: string): string {

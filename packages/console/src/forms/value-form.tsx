@@ -1,6 +1,6 @@
 /** A form for entering a value, either through the named fields of its schema or as JSON. */
 import { HoldfastClientError } from "@holdfast/client";
-import { decodeValue, shownLine } from "@holdfast/protocol";
+import { shownLine } from "@holdfast/protocol";
 import type { ComponentChildren, JSX } from "preact";
 import { useId, useMemo, useState } from "preact/hooks";
 
@@ -19,7 +19,7 @@ type EnteredValue = { readonly value: unknown; readonly text: string };
 export type ValueForm = {
   readonly fields: JSX.Element;
   /**
-   * Returns the value as a handler will receive it. If the value is invalid, shows the errors next to the fields and returns
+   * Returns the value in its stored JSON form. If the value is invalid, shows the errors next to the fields and returns
    * undefined.
    */
   readonly read: () => EnteredValue | undefined;
@@ -45,9 +45,7 @@ export function useValueForm(schema: unknown, label: string): ValueForm {
     const found = valueOf(shownField, shownDraft, isRequired && json === undefined);
     setProblems(found.problems);
     if (found.problems.size > 0) return undefined;
-    // Dates and similar values use the format that the ingress accepts: {"$date": "…"}.
-    const text = textOf(found.value);
-    return { value: decodeValue(new TextEncoder().encode(text)), text };
+    return { value: found.value, text: textOf(found.value) };
   };
   const refuse = (error: unknown): boolean => {
     const found = error instanceof HoldfastClientError ? error.details["problems"] : undefined;

@@ -39,7 +39,11 @@ export function useMay(needs: Role): boolean {
 }
 
 export function adminWith(token: string | undefined): AdminClient {
-  return connectAdmin({ adminUrl: ADDRESS, ...(token === undefined ? {} : { adminToken: token }) });
+  return connectAdmin({
+    adminUrl: ADDRESS,
+    exactValues: true,
+    ...(token === undefined ? {} : { adminToken: token }),
+  });
 }
 
 export function isUnauthorized(error: unknown): boolean {

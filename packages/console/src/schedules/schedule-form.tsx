@@ -1,6 +1,6 @@
 /** A form that creates a schedule or previews when it would run. */
 import type { ScheduleInfo, ScheduleOptions } from "@holdfast/client";
-import { decodeValue, OVERLAPS } from "@holdfast/protocol";
+import { OVERLAPS, parseExactJson } from "@holdfast/protocol";
 import { fieldOf, Form, goTo } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -151,7 +151,7 @@ function optionsIn(event: Event): ScheduleOptions {
 
 function inputOf(text: string): unknown {
   try {
-    return decodeValue(new TextEncoder().encode(text));
+    return text === "" ? undefined : parseExactJson(text);
   } catch (error) {
     throw new Error('The input must be valid JSON, such as {"full": true} or "text".', { cause: error });
   }

@@ -10,6 +10,7 @@ import { errorText, fieldOf, Form, linkTo, StateMark, useConfirmation } from "@h
 import type { JSX } from "preact";
 import { useId, useState } from "preact/hooks";
 
+import { requireReadableNumbers } from "../forms/large-numbers.ts";
 import { useValueForm } from "../forms/value-form.tsx";
 import { useMay, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
@@ -52,6 +53,7 @@ export function CallForm({ service, handler }: CallFormProps): JSX.Element {
     const fields = JSON.stringify([key, delay, idempotencyKey, given.text]);
     const send = async (): Promise<void> => {
       try {
+        await requireReadableNumbers(admin, service.name, given.text);
         const { invocationId, status } = await admin.services.send(service.name, handler.name, {
           ...(isKeyed ? { key: key ?? "" } : {}),
           ...(given.value === undefined ? {} : { input: given.value }),
