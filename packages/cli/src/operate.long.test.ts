@@ -323,7 +323,7 @@ test("failed workflows restart from the failed step or with an edited result, an
   const workflow = ["invocations", "restart", "deploy/failed@1", "--result", "failure", "--from", "failed"];
   const told = await run(...workflow, "--dry-run");
   assert.match(told.stdout, /\n1 would be restarted\.\n$/);
-  assert.match(told.stderr, /^ {2}1 {2}promise `approval` failed\n/);
+  assert.match(told.stderr, /^ {2}1 {2}promise `approval` failed\. Warning: .* use a new workflow key\n/);
   const restarted = await json(...workflow, "-y");
   const [{ newInvocationId }] = restarted.restarted;
   // The promise stays rejected, so its result has to be edited.

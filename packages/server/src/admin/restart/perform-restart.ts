@@ -8,10 +8,12 @@ import { refusalOf } from "../../ingress/outcome.ts";
 import type { ActionRequest } from "../actions/action-request.ts";
 import { withoutAudit } from "../audit/audited-engine.ts";
 import { newestOf } from "./history.ts";
+import { keptDecisionWarning } from "./kept-decision.ts";
 import { planOf } from "./plan-view.ts";
 import { withPreconditions } from "./preconditions.ts";
 import { prepareRestart } from "./prepare-restart.ts";
 import { RESTART_CALLEE, restartCallees, withRemoteCallees, type CalleeRestart } from "./remote-callees.ts";
+import type { Restart } from "./restart-records.ts";
 import type { RestartTree } from "./restart-tree.ts";
 import { completeRestart } from "./sliced-restart.ts";
 
@@ -77,7 +79,7 @@ async function startRestart(
     }
     const restarts = withPreconditions(engine.tables, tree, request.fromCommand === "all-failed");
     if (restarts === undefined) continue;
-    const started = { newInvocationId: tree.root.record.newId, reason: tree.root.reason };
+    const started = { newInvocationId: tree.root.record.newId, reason: explanationOf(tree.root) };
     // A plan that was paused can be stale in any part, so it needs a record that is applied entirely or not at all.
     if (!tree.isLarge && tree === preparing) {
       const outcome = await proposeAll(engine, tree, options);
@@ -175,7 +177,12 @@ export async function previewRestart(
     const tree = yield* prepareRestart(planner, id, request);
     if ("outcome" in tree) return tree;
     remote = tree.remote ?? [];
-    const response = { id, action: "restart", outcome: "done", ...reasonOf(tree.root.reason) } as const;
+    const response = {
+      id,
+      action: "restart",
+      outcome: "done",
+      ...reasonOf(explanationOf(tree.root)),
+    } as const;
     if (request.dryRun !== true) return response;
     const { root, changes } = tree;
     const plan = yield* planOf(root.history, root.record);
@@ -190,9 +197,14 @@ export async function previewRestart(
   return expected;
 }
 
+function explanationOf(restart: Restart): string | undefined {
+  const parts = [restart.reason, keptDecisionWarning(restart)].filter((part) => part !== undefined);
+  return parts.length === 0 ? undefined : parts.map((part) => listed(part)).join(". ");
+}
+
 function reasonOf(reason: string | undefined, skipped = 0): Pick<InvocationActionResponse, "reason"> {
   if (reason === undefined) return {};
   const except =
     skipped === 0 ? "" : `. Callees that changed during the restart and remain failed: ${skipped}`;
-  return { reason: listed(reason) + except };
+  return { reason: reason + except };
 }

@@ -14,7 +14,7 @@ import { requireRestartable, restartFrom, type How, type Planner } from "./resta
 import { TreePlanner, withoutCallees, type RestartTree } from "./restart-tree.ts";
 
 const ALL_FAILED =
-  "If that work neither compensated for a failure nor reversed an earlier step, use --from all-failed";
+  "If that work neither compensated for a failure nor reversed an earlier step, use --from all-failed. If it reversed all earlier steps, restart without --from";
 
 type Prepared = RestartTree & { readonly changes: readonly InputChange[] | undefined };
 
