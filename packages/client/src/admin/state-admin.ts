@@ -1,12 +1,13 @@
-import type {
-  FlowControl,
-  KeyQueue,
-  ObjectList,
-  Page,
-  StateChangeRequest,
-  StateChangeResponse,
-  StateInfo,
-  StateKeyInfo,
+import {
+  parseExactJson,
+  type FlowControl,
+  type KeyQueue,
+  type ObjectList,
+  type Page,
+  type StateChangeRequest,
+  type StateChangeResponse,
+  type StateInfo,
+  type StateKeyInfo,
 } from "@holdfast/protocol";
 
 import type { Transport } from "../transport.ts";
@@ -43,6 +44,8 @@ export class StateAdmin {
   ): Promise<StateInfo> {
     const response = await this.#transport.send(["services", service, "state", key], { query: { scope } });
     const text = await response.text();
+    // A runtime without access to the source text would round silently in `rawIfUnsafe`. This throws there instead.
+    if (exactIntegers && !("rawJSON" in JSON)) return parseExactJson(text) as StateInfo;
     return (exactIntegers ? JSON.parse(text, rawIfUnsafe) : this.#transport.values.parse(text)) as StateInfo;
   }
 
