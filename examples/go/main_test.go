@@ -37,7 +37,7 @@ func TestCancelUndoesAnInterruptedMigration(t *testing.T) {
 }
 
 // startHoldfast starts a server for one test. It returns an ingress client and a function that runs CLI commands.
-func startHoldfast(t *testing.T) (*ingress.Client, func(args ...string)) {
+func startHoldfast(t *testing.T) (*ingress.Client, func(args ...string) string) {
 	handler, err := endpoint().Handler()
 	if err != nil {
 		t.Fatal(err)
@@ -59,11 +59,13 @@ func startHoldfast(t *testing.T) (*ingress.Client, func(args ...string)) {
 	if err := json.NewDecoder(output).Decode(&ready); err != nil {
 		t.Fatal(err)
 	}
-	holdfast := func(args ...string) {
-		result, err := exec.Command("holdfast", append(args, "--admin-url", ready.AdminURL)...).CombinedOutput()
+	holdfast := func(args ...string) string {
+		args = append(args, "--admin-url", ready.AdminURL, "--ingress-url", ready.IngressURL)
+		result, err := exec.Command("holdfast", args...).CombinedOutput()
 		if err != nil {
 			t.Fatalf("%v: %s", err, result)
 		}
+		return string(result)
 	}
 	holdfast("deployments", "register", handlers.URL)
 	return ingress.NewClient(ready.IngressURL), holdfast

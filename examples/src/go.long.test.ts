@@ -11,7 +11,7 @@ import { Child, freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 
 const fileAt = (path: string) => fileURLToPath(new URL(path, import.meta.url));
 const page = readFileSync(fileAt("../../docs/start/go.md"), "utf8");
-const [five, approval, later] = [...page.matchAll(/^```sh\n([^]*?)\n```/gm)].map(([, lines]) =>
+const [five, approval, later, [restart]] = [...page.matchAll(/^```sh\n([^]*?)\n```/gm)].map(([, lines]) =>
   lines.split("\n"),
 );
 const skip = spawnSync("go", ["version"]).status !== 0 && "needs Go 1.25 or newer";
@@ -103,6 +103,9 @@ it("docs/start/go.md leads from an empty directory to a workflow that survives k
   await second.says(/destroy shop@3/);
   assert.doesNotMatch(second.output, /destroy shop@1/);
 
-  copyFileSync(fileAt("../go/main_test.go"), folder.file("main_test.go"));
-  assert.match(await run("go test -timeout 3m"), /^ok/m);
+  assert.match(await run(ofRevision(restart, 2)), /1 of 1 restarted/);
+
+  for (const name of ["main_test.go", "failures_test.go"])
+    copyFileSync(fileAt(`../go/${name}`), folder.file(name));
+  assert.match(await run("go test -v -timeout 8m"), /^ok/m);
 });

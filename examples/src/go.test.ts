@@ -7,6 +7,6 @@ const read = (path: string) => readFileSync(new URL(path, import.meta.url), "utf
 it("the code in docs/start/go.md matches the example", () => {
   const [program, test, ...others] = [...read("../../docs/start/go.md").matchAll(/^```go\n([^]*?)^```/gm)];
   assert.equal(program[1], read("../go/main.go"));
-  assert.ok(read("../go/main_test.go").includes(test[1]), test[1]);
+  assert.equal(test[1], read("../go/main_test.go"));
   assert.deepEqual(others, []);
 });
