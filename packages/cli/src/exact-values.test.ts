@@ -52,6 +52,8 @@ it("keeps values exact in calls, restarts, state, promises and schedules, across
   const { served, key, run, text, prints, records } = await start(t, "restate-sdk-go/1.2.0");
   await text("send", `box/${key}/fail`, VALUE);
   const id = await records(VALUE);
+  const rounded = await run("invocations", "restart", id, "--input", `{"id":${Number(ID)}}`);
+  assert.match(rounded.stderr, /may have been rounded in transit/);
   await prints(ID, "invocations", "describe", id);
   await text("invocations", "restart", "box", "--patch", `{"new":-${ID}}`, "--yes");
   const restarted = await records(`${VALUE.slice(0, -1)},"new":-${ID}}`);

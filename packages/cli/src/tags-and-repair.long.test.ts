@@ -110,8 +110,14 @@ test("a tag path set by an operator survives a deploy, and preserves the digits 
   );
   const input = await op.client.admin.invocations.payload(restarted[0].newInvocationId, 0);
   assert.equal(new TextDecoder().decode(input), body.replace(":1}", ":2}"));
-  const rounded = await op.run("invocations", "restart", restarted[0].id, "--input", body);
-  assert.match(rounded.stderr, /9007199254740993, which JavaScript rounds/);
+  const rounded = await op.run(
+    "invocations",
+    "restart",
+    restarted[0].id,
+    "--input",
+    body.replace("993", "995"),
+  );
+  assert.match(rounded.stderr, /9007199254740995, which JavaScript rounds/);
   const parsed = JSON.stringify(JSON.parse(body));
   const alreadyRounded = await op.run("invocations", "restart", restarted[0].id, "--input", parsed);
   assert.match(alreadyRounded.stderr, /"id" is a large number that may have been rounded/);

@@ -21,8 +21,9 @@ import {
 
 import { checkEncoded } from "../../bodies/input-check.ts";
 import { encodedValueOf } from "../../bodies/json-inspection.ts";
+import { invalid } from "../../http/json-request.ts";
 import type { ActionRequest } from "../actions/action-request.ts";
-import { checkLargeNumbers } from "../large-numbers.ts";
+import { acceptsLargeNumbers, checkLargeNumbers } from "../large-numbers.ts";
 import { hasEffect, nameOf, type Step } from "./history.ts";
 
 const CHANGES_SHOWN = 20;
@@ -76,6 +77,8 @@ export class InputEdit {
     const { json: value, oversized } = encodedValueOf(after);
     const { service, handler } = row.target;
     checkLargeNumbers(tables, service, oversized, [old.value]);
+    const acceptsLarge = acceptsLargeNumbers(tables, service);
+    if (input !== undefined || !acceptsLarge) rejectRoundedByClient(before, after, acceptsLarge);
     const certain = tables.deployments
       .get(deployment ?? "")
       ?.manifest.services.find(({ name }) => name === service)
@@ -183,6 +186,22 @@ export class InputEdit {
     return name === undefined
       ? undefined
       : `the edit may reorder the items of ${this.#shifted}, and only its position distinguishes ${name} from others with the same name`;
+  }
+}
+
+/**
+ * Rejects a new unsafe integer in the form that JavaScript writes, because the client may have rounded a 64-bit ID. If the
+ * service accepts large numbers, rejects only the rounded form of a number in the old input.
+ */
+function rejectRoundedByClient(before: unknown, after: unknown, acceptsLarge: boolean): void {
+  const old = new Set(Array.from(valuesIn({ field: undefined, value: before }), ({ value }) => value));
+  const rounded = new Set([...old].filter(isExactNumber).map(({ rawJSON }) => Number(rawJSON)));
+  for (const { field, value } of valuesIn({ field: undefined, value: after })) {
+    if (!Number.isInteger(value) || Number.isSafeInteger(value) || old.has(value)) continue;
+    if (!acceptsLarge || rounded.has(value as number))
+      throw invalid(
+        `${field === undefined ? "the input" : shown(field)} is a large number that may have been rounded in transit. To preserve it, patch only the other fields`,
+      );
   }
 }
 
