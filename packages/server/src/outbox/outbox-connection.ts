@@ -51,7 +51,11 @@ function sqliteConnection(path: string): OutboxConnection {
       // Require the file to exist. Otherwise a mistyped path would create an empty database, and the real rows would never
       // be processed.
       if (db === undefined && !existsSync(path)) throw new Error(`the file ${path} does not exist`);
-      db ??= new DatabaseSync(path, { returnArrays: true });
+      if (db === undefined) {
+        db = new DatabaseSync(path, { returnArrays: true });
+        // Otherwise a power failure on macOS can bring back rows whose deletion was committed.
+        db.exec("PRAGMA fullfsync = ON");
+      }
       return db.prepare(text).all() as unknown as unknown[][];
     },
     async close() {

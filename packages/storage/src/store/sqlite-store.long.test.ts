@@ -113,6 +113,7 @@ describe("the SQLite store", () => {
       Object.values(database.prepare(`PRAGMA ${name}`).get() ?? {})[0];
     assert.equal(setting("journal_mode"), "wal");
     assert.equal(setting("synchronous"), 2);
+    assert.equal(setting("fullfsync"), 1);
     assert.equal(setting("wal_autocheckpoint"), 0);
     database.close();
   });

@@ -17,7 +17,8 @@ export const BUSY_TIMEOUT_MS = 5000;
 /**
  * Opens a connection whose commits are durable when they return. In WAL mode with `synchronous` FULL, every COMMIT ends with
  * a sync of the write-ahead log, and a WAL checkpoint syncs the database before the write-ahead log is reused. The
- * partition's log may therefore be trimmed as soon as a commit has returned.
+ * partition's log may therefore be trimmed as soon as a commit has returned. On macOS, a sync flushes the drive's cache only
+ * with `fullfsync`, which also applies to WAL checkpoints.
  */
 export function openForWriting(path: string): DatabaseSync {
   const database = open(path, false);
@@ -26,6 +27,7 @@ export function openForWriting(path: string): DatabaseSync {
     // might belong to a newer version of Holdfast.
     if (pragma(database, "page_count") === 0) database.exec("PRAGMA auto_vacuum = INCREMENTAL");
     database.exec(`
+      PRAGMA fullfsync = ON;
       PRAGMA journal_mode = WAL;
       PRAGMA synchronous = FULL;
       PRAGMA wal_autocheckpoint = 0;
