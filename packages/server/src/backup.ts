@@ -14,6 +14,7 @@ export {
   unpackBackup,
 } from "@holdfast/storage/backup";
 export { growDirectory, GrowthError } from "@holdfast/storage/growth";
+export { isSystemEntry } from "@holdfast/storage/internals";
 export {
   backupBucket,
   BackupDirectory,

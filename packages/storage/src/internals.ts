@@ -20,3 +20,4 @@ export { blobOf } from "./store/invocation-rows.ts";
 export { SqliteStore } from "./store/sqlite-store.ts";
 export { StoreRows } from "./store/store-rows.ts";
 export { startWorker } from "./worker-source.ts";
+export { isSystemEntry } from "./system-entries.ts";

@@ -79,6 +79,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["moved-directory.ts", "Marks a data directory whose data has moved elsewhere"],
     ["directory-lock.ts", "Restricts a data directory to one process"],
     ["directory-obstacles.ts", "Reports files that prevent the use of a data directory"],
+    ["system-entries.ts", "Recognizes the files that an operating system adds to a directory"],
     ["sliced-copy.ts", "Copies large values over several event loop ticks"],
     ["worker-source.ts", "Starts worker threads"],
   ],

@@ -30,6 +30,14 @@ test("only the engine's own files are wiped", async () => {
   await wipe(join(directory, "not there"));
 });
 
+test("the files of Finder and Explorer do not prevent wiping", async () => {
+  const data = join(directory, "browsed");
+  mkdirSync(join(data, "log"), { recursive: true });
+  for (const name of [".DS_Store", "desktop.ini"]) writeFileSync(join(data, name), "");
+  await wipe(data);
+  assert.deepEqual(readdirSync(data), [".DS_Store", "desktop.ini"]);
+});
+
 test("a directory with anything else in it is left alone", async () => {
   const home = join(directory, "home");
   mkdirSync(join(home, "log"), { recursive: true });

@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { join } from "node:path";
 
 import { inspectDataDirectory } from "@holdfast/server";
+import { isSystemEntry } from "@holdfast/server/backup";
 
 import { CliError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -15,7 +16,7 @@ const OWN_ENTRY = /^(log|log-position|checkpoint\.db.*|lock\..*|running|identity
 /** Deletes the data in the directory. Throws if a server is using the directory or if it contains other files. */
 export async function wipe(directory: string): Promise<void> {
   if (!existsSync(directory)) return;
-  const foreign = readdirSync(directory).find((entry) => !OWN_ENTRY.test(entry));
+  const foreign = readdirSync(directory).find((entry) => !OWN_ENTRY.test(entry) && !isSystemEntry(entry));
   if (foreign !== undefined) {
     throw new CliError(
       "directory-not-wiped",

@@ -149,6 +149,7 @@ test("a killed restore can be repeated in the same directory", async (t) => {
   mkdirSync(join(directory, "restoring"));
   writeFileSync(join(directory, "restoring", "checkpoint.db"), "half");
   mkdirSync(join(directory, "lost+found"));
+  writeFileSync(join(directory, ".DS_Store"), "");
   await restoreBackup(streamOf(backup), directory);
   assert.deepEqual((await inspectDataDirectory(directory)).problems, []);
   assert.equal(existsSync(join(directory, "restoring")), false);

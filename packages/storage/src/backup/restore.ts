@@ -31,6 +31,7 @@ import { NodeDisk } from "../log/node-disk.ts";
 import { encodeSegmentHeader, SEGMENT_HEADER_BYTES, segmentFileName } from "../log/segment.ts";
 import { generationName, LAYOUT_FILE, partitionDirectories, writeLayout } from "../partition-layout.ts";
 import { SqliteStore } from "../store/sqlite-store.ts";
+import { isSystemEntry } from "../system-entries.ts";
 import { BACKUP_GENERATION, BackupDamagedError, unpackBackup, type BackupManifest } from "./archive.ts";
 
 const FILE_MODE = 0o600;
@@ -49,9 +50,9 @@ const PARTS = [
   generationName(BACKUP_GENERATION),
   LAYOUT_FILE,
 ];
-/** Entries that do not count as data, because an interrupted restore or the file system created them. */
 const LOCK_FILES = ["lock.db", "lock.json"];
-const NO_DATA = new Set([WORK, ...LOCK_FILES, "lost+found"]);
+/** Entries that do not count as data, because an interrupted restore created them. */
+const NO_DATA = new Set([WORK, ...LOCK_FILES]);
 /** Written data is synced in chunks of this size, so that a server on the same disk never waits for a large sync. */
 export const SYNCED_BYTES = 8 * 1024 * 1024;
 
@@ -85,7 +86,7 @@ export async function restoreBackup(
   options: RestoreOptions = {},
 ): Promise<BackupManifest> {
   const before = existsSync(directory) ? readdirSync(directory) : undefined;
-  const found = before?.find((name) => !NO_DATA.has(name));
+  const found = before?.find((name) => !NO_DATA.has(name) && !isSystemEntry(name));
   if (found !== undefined)
     throw new DirectoryNotEmptyError(`Cannot restore into ${directory}: it is not empty (${found})`);
   const disk = new NodeDisk();
