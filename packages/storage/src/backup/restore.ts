@@ -112,8 +112,10 @@ export async function restoreBackup(
     return manifest;
   } finally {
     rmSync(work, { recursive: true, force: true });
-    // Remove the lock files before releasing the lock. Once it is released, another process might lock them.
-    if (!isDone && process.platform !== "win32")
+    // Remove the lock files before releasing the lock. Once it is released, another process might lock them. Windows
+    // cannot remove a file that SQLite has open, which also protects the lock of such a process.
+    if (process.platform === "win32") await lock.release();
+    if (!isDone)
       for (const name of LOCK_FILES) if (before?.includes(name) !== true) rmSync(join(directory, name));
     await lock.release();
     if (!isDone && before === undefined) rmdirSync(directory);
