@@ -1,7 +1,7 @@
 /** Storage locations for backups: a directory, or a prefix in an S3-compatible store. */
 
 import { createReadStream, existsSync, readdirSync } from "node:fs";
-import { open, readdir, rename, rm, stat } from "node:fs/promises";
+import { open, readdir, rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
 import { shownAddress } from "@holdfast/protocol";
@@ -96,7 +96,7 @@ export async function writeBackupFile(path: string, { contents, bytes }: PackedB
       );
     await file.datasync();
     await file.close();
-    await rename(partial, path);
+    new NodeDisk().rename(partial, path);
   } catch (error) {
     await file.close().catch(() => undefined);
     await rm(partial, { force: true });

@@ -1,16 +1,7 @@
 /** Reads or creates the private key file that this engine uses to sign its requests to handlers. */
 
 import { createPrivateKey, generateKeyPairSync, type KeyObject } from "node:crypto";
-import {
-  closeSync,
-  existsSync,
-  fstatSync,
-  fsyncSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  writeSync,
-} from "node:fs";
+import { closeSync, existsSync, fstatSync, fsyncSync, openSync, readFileSync, writeSync } from "node:fs";
 import { dirname, join } from "node:path";
 
 import { HoldfastError } from "@holdfast/protocol";
@@ -83,8 +74,9 @@ function makeKey(path: string): void {
   }
   // The file is renamed into place only when it is complete. The rename must be durable before this function returns,
   // because endpoints will be configured with the public key.
-  renameSync(unfinished, path);
-  new NodeDisk().syncDirectory(dirname(path));
+  const disk = new NodeDisk();
+  disk.rename(unfinished, path);
+  disk.syncDirectory(dirname(path));
 }
 
 function refused(path: string, reason: string, hint: string): HoldfastError {

@@ -14,7 +14,6 @@ import {
   mkdirSync,
   openSync,
   readdirSync,
-  renameSync,
   rmdirSync,
   rmSync,
   statfsSync,
@@ -106,7 +105,7 @@ export async function restoreBackup(
     for (const name of readdirSync(work, { recursive: true, encoding: "utf8" }))
       giveToOwner(join(work, name), directory);
     for (const part of PARTS.filter((name) => existsSync(join(work, name))))
-      renameSync(join(work, part), join(directory, part));
+      disk.rename(join(work, part), join(directory, part));
     disk.syncDirectory(directory);
     isDone = true;
     return manifest;
@@ -150,7 +149,7 @@ export async function replaceStore(stream: AsyncIterable<Uint8Array>, directory:
   try {
     await unpackInto(work, stream);
     removeStore(directory);
-    renameSync(join(work, STORE_FILE), join(directory, STORE_FILE));
+    new NodeDisk().rename(join(work, STORE_FILE), join(directory, STORE_FILE));
     new NodeDisk().syncDirectory(directory);
   } finally {
     rmSync(work, { recursive: true, force: true });
@@ -237,7 +236,7 @@ async function skipPositions(work: string, skipped: number, { onNotice }: Restor
   await log.close();
   await store.commit([], from + skipped);
   rmSync(old, { recursive: true, force: true });
-  renameSync(moved, old);
+  new NodeDisk().rename(moved, old);
 }
 
 /** Creates an empty log that starts at `firstPosition`. */

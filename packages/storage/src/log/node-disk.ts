@@ -21,6 +21,10 @@ import type { Disk, DiskFile } from "./disk.ts";
 const FILE_MODE = 0o600;
 const DIRECTORY_MODE = 0o700;
 
+const IN_USE_CODES = new Set(["EACCES", "EBUSY", "EPERM"]);
+const IN_USE_RETRIES = process.platform === "win32" ? 200 : 0;
+const IN_USE_PAUSE_MS = 25;
+
 const FLAGS = { create: "wx+", write: "r+", read: "r" } as const;
 
 /** The real disk. On macOS, libuv's fsync uses F_FULLFSYNC, so it is equally durable there, but slower. */
@@ -50,11 +54,11 @@ export class NodeDisk implements Disk {
   }
 
   rename(from: string, to: string): void {
-    renameSync(from, to);
+    retryWhileInUse(() => renameSync(from, to));
   }
 
   unlink(path: string): void {
-    unlinkSync(path);
+    retryWhileInUse(() => unlinkSync(path));
   }
 
   makeDirectory(directory: string): void {
@@ -79,6 +83,22 @@ export class NodeDisk implements Disk {
       fsyncSync(fd);
     } finally {
       closeSync(fd);
+    }
+  }
+}
+
+/**
+ * Windows cannot rename or delete a file while a virus scanner or an indexer has it open, which is common just after the
+ * file was written. The failed call changes nothing, so it is safe to repeat. The wait blocks the thread, as a slow disk would.
+ */
+function retryWhileInUse(change: () => void): void {
+  for (let retries = 0; ; retries++) {
+    try {
+      return change();
+    } catch (error) {
+      if (retries === IN_USE_RETRIES || !IN_USE_CODES.has((error as NodeJS.ErrnoException).code ?? ""))
+        throw error;
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, IN_USE_PAUSE_MS);
     }
   }
 }

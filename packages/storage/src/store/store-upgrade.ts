@@ -10,12 +10,13 @@
  * Every row is verified while it is copied, and the rows must add up to the old store's counts.
  */
 
-import { closeSync, openSync, renameSync, rmSync, statSync } from "node:fs";
+import { closeSync, openSync, rmSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { DatabaseSync, type StatementSync } from "node:sqlite";
 
 import { columnsOf as columnsIn, decodeInvocation } from "@holdfast/engine";
 
+import { NodeDisk } from "../log/node-disk.ts";
 import { blobOf, columnsOf } from "./invocation-rows.ts";
 import { invocationChecksum } from "./row-checksum.ts";
 import { asDamage, messageOf, storeDamage } from "./store-damage.ts";
@@ -84,7 +85,7 @@ export async function upgradeStore(
     syncFile(next);
     // Windows cannot replace an open file.
     if (process.platform === "win32") old.close();
-    renameSync(next, path);
+    new NodeDisk().rename(next, path);
     syncFile(dirname(path));
   } catch (cause) {
     removeFile(next);
