@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { renameSync, utimesSync, writeFileSync } from "node:fs";
+import { existsSync, renameSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
@@ -26,6 +26,14 @@ test("saving or replacing a file counts as a change", async () => {
   writeFileSync(`${path}.tmp`, "123");
   renameSync(`${path}.tmp`, path);
   assert.deepEqual(await files.change(forever), [path]);
+});
+
+test("a file that was imported in another case is watched", async (t) => {
+  writeFileSync(join(directory, "Orders.ts"), "1");
+  if (!existsSync(join(directory, "orders.ts"))) return t.skip("needs a case-insensitive file system");
+  using files = watching("orders.ts");
+  writeFileSync(join(directory, "Orders.ts"), "12");
+  assert.deepEqual(await files.change(forever), [join(directory, "orders.ts")]);
 });
 
 test("files saved together are one change", async () => {

@@ -2,8 +2,8 @@
  * Watches a program's source files for changes. The watchers are set on directories, because many editors save by replacing
  * the file, and a watcher on the file would keep watching the replaced copy.
  */
-import { watch, type FSWatcher } from "node:fs";
-import { dirname, join } from "node:path";
+import { realpathSync, watch, type FSWatcher } from "node:fs";
+import { dirname } from "node:path";
 
 import { fileStamp } from "./file-stamp.ts";
 
@@ -62,9 +62,10 @@ export class WatchedFiles {
 
   #watch(directory: string): void {
     try {
-      const watcher = watch(directory, { persistent: false }, (_event, name) => {
-        if (name === null) for (const file of this.#stamps.keys()) this.#check(file);
-        else this.#check(join(directory, name));
+      // Windows cannot watch a directory by its short name, such as PROGRA~1, so the path is resolved.
+      // The event's file name is not used. On Windows and macOS, its case can differ from the name in the import.
+      const watcher = watch(realpathSync.native(directory), { persistent: false }, () => {
+        for (const file of this.#stamps.keys()) if (dirname(file) === directory) this.#check(file);
       });
       watcher.on("error", (error) => this.#onProblem(`${directory} cannot be watched: ${error.message}`));
       this.#watchers.set(directory, watcher);
