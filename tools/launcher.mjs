@@ -28,7 +28,8 @@ export function run(node, nodeArgs, { isSlipway, env }) {
   let isTold = false;
   const tell = (signal) => {
     isTold = true;
-    child.kill(signal);
+    // On Windows, signals come from the console, which also sends them to the child. `kill` would end it without cleanup.
+    if (process.platform !== "win32") child.kill(signal);
   };
   // A terminal sends Ctrl-C to the whole process group. Forwarding it would look like a second Ctrl-C.
   process.on("SIGINT", () => process.stdin.isTTY || tell("SIGINT"));
