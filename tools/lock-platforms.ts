@@ -2,7 +2,7 @@
 //
 // A tool with native code lists one optional package per platform. If the registry in use does not have all of them, npm
 // omits the missing ones from the lock file, and `npm ci` then rejects that lock file on every platform. The entries added
-// here have a version and a platform but no hash. They are installed only on their own platform.
+// here have no hash. The supply chain test fails until you add the one that `npm view PACKAGE dist.integrity` prints.
 //
 //   node tools/lock-platforms.ts      after adding or updating a dependency with native code
 

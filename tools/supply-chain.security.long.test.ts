@@ -45,8 +45,6 @@ type Locked = {
   readonly optional?: boolean;
   readonly integrity?: string;
   readonly license?: string;
-  readonly os?: readonly string[];
-  readonly cpu?: readonly string[];
   readonly hasInstallScript?: boolean;
 };
 type Manifest = {
@@ -64,11 +62,6 @@ const locked = Object.entries(
   json<{ packages: Record<string, Locked> }>("package-lock.json").packages,
 ).filter(([path, { link }]) => path.startsWith("node_modules/") && link !== true);
 const published = json<Manifest>("package.json");
-
-/** Returns true for a platform-specific binary package. `tools/lock-platforms.ts` adds those that the registry in use lacked. */
-function isForOnePlatform({ os, cpu, optional }: Locked): boolean {
-  return optional === true && os !== undefined && cpu !== undefined;
-}
 
 test("a server has few runtime dependencies, and none has an install script", () => {
   const runtime = Object.keys(published.dependencies ?? {});
@@ -102,11 +95,10 @@ test("each dependency is pinned to the exact version that the workspaces are tes
   for (const version of Object.values(published.dependencies ?? {})) assert.match(version, /^\d+\.\d+\.\d+$/);
 });
 
-test("every locked package has a hash, except those that are installed only on another platform", () => {
+test("every locked package has a hash", () => {
   assert.ok(locked.length > 50);
   for (const [path, entry] of locked) {
-    if (entry.integrity === undefined) assert.ok(isForOnePlatform(entry), path);
-    else assert.match(entry.integrity, /^sha512-[A-Za-z0-9+/]{86}==$/, path);
+    assert.match(entry.integrity ?? "", /^sha512-[A-Za-z0-9+/]{86}==$/, path);
   }
 });
 
