@@ -86,7 +86,7 @@ export function createLayout(directory: string, layout: StoredLayout): void {
 }
 
 /**
- * Replaces the store in the root directory with an empty placeholder. Released versions do not know the layout file and
+ * Replaces the store in the root directory with an empty placeholder. Versions before format 8 do not know the layout file and
  * would start without any data, but they all reject a store whose format they do not know.
  */
 export function writePlaceholder(directory: string): void {
