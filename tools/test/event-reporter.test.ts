@@ -73,7 +73,7 @@ describe("event reporter", () => {
   it("reports a skipped suite with its reason, because its tests are not reported", async () => {
     const data = { name: "behind nginx", skip: "needs nginx", details: { type: "suite" } };
     const [line] = await report({ type: "test:pass", data });
-    assert.deepEqual([line.kind, line.name, line.suiteSkipped], ["skip", "behind nginx", "needs nginx"]);
+    assert.deepEqual([line.kind, line.name, line.skipReason], ["skip", "behind nginx", "needs nginx"]);
   });
 
   it("forwards the diagnostics of node:test, except for its counters", async () => {

@@ -12,8 +12,8 @@ export interface FinishedTest {
   readonly ms: number;
   /** The failure message, including the stack trace. */
   readonly error: string | undefined;
-  /** The reason why a whole suite was skipped. Its tests are never declared, so they are not counted. */
-  readonly suiteSkipped?: string;
+  /** The reason why the test or suite was skipped. The tests of a skipped suite are never declared, so they are not counted. */
+  readonly skipReason?: string;
 }
 
 /** A message from node:test that belongs to no test, such as an error thrown after its test had ended. */
@@ -93,7 +93,7 @@ function toLine({ type, data }: TestEvent, ancestors: readonly string[]): TestLi
     file: data.file ?? "",
     ms: Math.round(data.details?.duration_ms ?? 0),
     error: skipped ? undefined : failure?.text,
-    ...(isSuite && skipped ? { suiteSkipped: typeof data.skip === "string" ? data.skip : "skipped" } : {}),
+    ...(skipped ? { skipReason: typeof data.skip === "string" ? data.skip : "skipped" } : {}),
   };
 }
 

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { Child, isRunning, temporaryDirectory, until } from "@holdfast/testkit";
+import { Child, isRunning, needsPosix, temporaryDirectory, until } from "@holdfast/testkit";
 
 const PROGRAM = `
   import { runNode, stopChildrenOnSignal } from ${JSON.stringify(new URL("run-command.ts", import.meta.url).href)};
@@ -13,18 +13,22 @@ const PROGRAM = `
   await runNode(["--eval", child, process.argv[1]], 60_000);
 `;
 
-test("a runner that receives SIGTERM twice leaves no child running", async (t) => {
-  const file = join(temporaryDirectory(t), "pid");
-  await using parent = new Child({
-    command: process.execPath,
-    args: ["--input-type=module-typescript", "--eval", PROGRAM, "--", file],
-  });
-  const pid = await until(() => (existsSync(file) && Number(readFileSync(file, "utf8"))) || undefined);
-  parent.signal("SIGTERM");
-  // The kernel coalesces pending signals, so wait until the first has been handled.
-  await until(() => existsSync(`${file}.term`) || parent.exit !== undefined);
-  parent.signal("SIGTERM");
-  await parent.exited;
-  await until(() => !isRunning(pid));
-  assert.equal(parent.exit?.code, 143);
-});
+test(
+  "a runner that receives SIGTERM twice leaves no child running",
+  { skip: needsPosix("signals between processes") },
+  async (t) => {
+    const file = join(temporaryDirectory(t), "pid");
+    await using parent = new Child({
+      command: process.execPath,
+      args: ["--input-type=module-typescript", "--eval", PROGRAM, "--", file],
+    });
+    const pid = await until(() => (existsSync(file) && Number(readFileSync(file, "utf8"))) || undefined);
+    parent.signal("SIGTERM");
+    // The kernel coalesces pending signals, so wait until the first has been handled.
+    await until(() => existsSync(`${file}.term`) || parent.exit !== undefined);
+    parent.signal("SIGTERM");
+    await parent.exited;
+    await until(() => !isRunning(pid));
+    assert.equal(parent.exit?.code, 143);
+  },
+);

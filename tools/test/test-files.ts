@@ -212,8 +212,8 @@ function summarize(files: readonly string[], lines: readonly TestLine[], outcome
   else if (failures.length > 0 && outcome.output !== "") failures.push(...attach(failures, outcome.output));
   const notTried = outcome.output.split("\n").filter((line) => line.startsWith(NOT_TRIED));
   const tests = lines.filter((line) => line.kind !== "diagnostic");
-  for (const { name, suiteSkipped } of tests)
-    if (suiteSkipped !== undefined) notTried.push(`${NOT_TRIED}${name}: ${suiteSkipped}`);
+  for (const { name, skipReason } of tests)
+    if (skipReason !== undefined) notTried.push(`${NOT_TRIED}${name}: ${skipReason}`);
   return { passed, skipped, failures, tests, notTried };
 }
 

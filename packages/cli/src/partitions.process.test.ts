@@ -6,7 +6,14 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 import { object, service, workflow } from "@holdfast/sdk";
-import { EngineProcess, isRunning, killProcess, TemporaryDirectory, until } from "@holdfast/testkit";
+import {
+  EngineProcess,
+  isRunning,
+  killProcess,
+  needsPosix,
+  TemporaryDirectory,
+  until,
+} from "@holdfast/testkit";
 import { z } from "zod";
 
 import { commandsWith } from "./testing/command-harness.ts";
@@ -84,39 +91,49 @@ test("every request reaches its owner, whichever partition receives it", async (
   });
 });
 
-test("calls across partitions take effect once while partitions and the supervisor are killed", async (t) => {
-  const { server, start, keyIn } = await partitionedServer(t, SERVICES);
-  const keys = [0, 1, 2].map((partition) => keyIn(partition));
-  const names = Array.from({ length: 30 }, (_, number) => `o${number}`);
-  const calls = [...keys, ...keys, ...keys];
-  for (const [round, pid] of [server.partitionPids[1], server.partitionPids[0], server.pid].entries()) {
-    await Promise.all(
-      names.slice(10 * round, 10 * round + 10).map((name) => post(server, `/order/${name}/run/send`, calls)),
-    );
-    killProcess(pid, "SIGKILL");
-    if (pid !== server.pid)
-      await until(() => server.output.includes(`Partition ${1 - round} is ready again`));
-  }
-  await until(() => !isRunning(server.partitionPids[2]));
-  const { server: next } = await start();
-  for (const workflowKey of names)
-    await post(next, "/restate/attach", { target: "workflow", workflowName: "order", workflowKey });
-  for (const key of keys) assert.equal(await post(next, `/counter/${key}/add`, 0), 90);
-  assert.deepEqual(await next.stop(), { code: 0, signal: null });
-  assert.deepEqual(next.partitionPids.filter(isRunning), []);
-});
+test(
+  "calls across partitions take effect once while partitions and the supervisor are killed",
+  { skip: needsPosix("signals between processes") },
+  async (t) => {
+    const { server, start, keyIn } = await partitionedServer(t, SERVICES);
+    const keys = [0, 1, 2].map((partition) => keyIn(partition));
+    const names = Array.from({ length: 30 }, (_, number) => `o${number}`);
+    const calls = [...keys, ...keys, ...keys];
+    for (const [round, pid] of [server.partitionPids[1], server.partitionPids[0], server.pid].entries()) {
+      await Promise.all(
+        names
+          .slice(10 * round, 10 * round + 10)
+          .map((name) => post(server, `/order/${name}/run/send`, calls)),
+      );
+      killProcess(pid, "SIGKILL");
+      if (pid !== server.pid)
+        await until(() => server.output.includes(`Partition ${1 - round} is ready again`));
+    }
+    await until(() => !isRunning(server.partitionPids[2]));
+    const { server: next } = await start();
+    for (const workflowKey of names)
+      await post(next, "/restate/attach", { target: "workflow", workflowName: "order", workflowKey });
+    for (const key of keys) assert.equal(await post(next, `/counter/${key}/add`, 0), 90);
+    assert.deepEqual(await next.stop(), { code: 0, signal: null });
+    assert.deepEqual(next.partitionPids.filter(isRunning), []);
+  },
+);
 
-test("a frozen process is replaced, and the request that was forwarded to it completes", async (t) => {
-  const { server, keyIn } = await partitionedServer(t, SERVICES, { "partitions.count": 2 });
-  const [responsive, frozen] = server.partitionPids;
-  t.after(() => isRunning(frozen) && killProcess(frozen, "SIGKILL"));
-  killProcess(frozen, "SIGSTOP");
-  // At most one of the two connections is passed to the frozen process.
-  const totals = await Promise.all([1, 2].map(() => post(server, `/counter/${keyIn(1)}/add`, 1)));
-  assert.deepEqual(new Set(totals), new Set([1, 2]));
-  await until(() => server.output.includes("Partition 1 has not responded for 15 seconds"));
-  assert.deepEqual([isRunning(responsive), isRunning(frozen)], [true, false]);
-});
+test(
+  "a frozen process is replaced, and the request that was forwarded to it completes",
+  { skip: needsPosix("signals between processes") },
+  async (t) => {
+    const { server, keyIn } = await partitionedServer(t, SERVICES, { "partitions.count": 2 });
+    const [responsive, frozen] = server.partitionPids;
+    t.after(() => isRunning(frozen) && killProcess(frozen, "SIGKILL"));
+    killProcess(frozen, "SIGSTOP");
+    // At most one of the two connections is passed to the frozen process.
+    const totals = await Promise.all([1, 2].map(() => post(server, `/counter/${keyIn(1)}/add`, 1)));
+    assert.deepEqual(new Set(totals), new Set([1, 2]));
+    await until(() => server.output.includes("Partition 1 has not responded for 15 seconds"));
+    assert.deepEqual([isRunning(responsive), isRunning(frozen)], [true, false]);
+  },
+);
 
 test("the serve command does not load the supervisor in advance", () => {
   const script = `import { registerHooks } from "node:module";

@@ -28,15 +28,19 @@ function doctor(directory: string) {
   return JSON.parse(stdout);
 }
 
-test("doctor inspects a read-only copy of the data", { skip: !canMount }, async () => {
-  using directory = new TemporaryDirectory();
-  await filled(directory.path);
-  assert.equal(doctor(directory.path).tables.invocations, 1);
-});
+test(
+  "doctor inspects a read-only copy of the data",
+  { skip: !canMount && "needs Linux with user namespaces" },
+  async () => {
+    using directory = new TemporaryDirectory();
+    await filled(directory.path);
+    assert.equal(doctor(directory.path).tables.invocations, 1);
+  },
+);
 
 test(
   "doctor inspects a read-only copy from a server that was killed before it emptied its write-ahead log",
-  { skip: !canMount },
+  { skip: !canMount && "needs Linux with user namespaces" },
   async () => {
     using directory = new TemporaryDirectory();
     await filled(directory.path);

@@ -8,7 +8,13 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 
 import { object, service, TerminalError, workflow, type ServedEndpoint } from "@holdfast/sdk";
-import { EngineProcess, HoldfastProcess, TemporaryDirectory, type Ended } from "@holdfast/testkit";
+import {
+  type Ended,
+  EngineProcess,
+  HoldfastProcess,
+  needsPosix,
+  TemporaryDirectory,
+} from "@holdfast/testkit";
 
 import { addressesOf, commandsWith, served } from "./testing/command-harness.ts";
 
@@ -188,14 +194,18 @@ function files(): string[] {
     .map((entry) => join(entry.parentPath, entry.name));
 }
 
-test("no submitted value is printed, and the server exits cleanly", () => {
-  assert.equal(ended.code, 0, ended.stderr);
-  // The server's log includes the error message of a failed handler.
-  const { error, ...rest } = data;
-  assert.ok((ended.stdout + ended.stderr).includes(error));
-  for (const secret of [...Object.values(credentials), ...Object.values(rest)])
-    assert.ok(!(ended.stdout + ended.stderr).includes(secret), secret);
-});
+test(
+  "no submitted value is printed, and the server exits cleanly",
+  { skip: needsPosix("signals between processes") },
+  () => {
+    assert.equal(ended.code, 0, ended.stderr);
+    // The server's log includes the error message of a failed handler.
+    const { error, ...rest } = data;
+    assert.ok((ended.stdout + ended.stderr).includes(error));
+    for (const secret of [...Object.values(credentials), ...Object.values(rest)])
+      assert.ok(!(ended.stdout + ended.stderr).includes(secret), secret);
+  },
+);
 
 test("the signing key is never printed", () => {
   const pem = readFileSync(join(dataDirectory, "identity.pem"), "utf8");
@@ -228,13 +238,17 @@ test("the data directory contains no credentials and no unlisted headers", () =>
     );
 });
 
-test("directories are 0700 and files are 0600, even with a permissive umask", () => {
-  assert.equal(statSync(dataDirectory).mode & 0o777, 0o700);
-  for (const entry of readdirSync(dataDirectory, { recursive: true, withFileTypes: true })) {
-    const path = join(entry.parentPath, entry.name);
-    assert.equal(statSync(path).mode & 0o777, entry.isDirectory() ? 0o700 : 0o600, path);
-  }
-});
+test(
+  "directories are 0700 and files are 0600, even with a permissive umask",
+  { skip: needsPosix("file modes") },
+  () => {
+    assert.equal(statSync(dataDirectory).mode & 0o777, 0o700);
+    for (const entry of readdirSync(dataDirectory, { recursive: true, withFileTypes: true })) {
+      const path = join(entry.parentPath, entry.name);
+      assert.equal(statSync(path).mode & 0o777, entry.isDirectory() ? 0o700 : 0o600, path);
+    }
+  },
+);
 
 test("untrusted control characters are escaped on the terminal", async () => {
   await using again = await EngineProcess.start({ data: dataDirectory });

@@ -6,7 +6,14 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 import { service } from "@holdfast/sdk";
-import { freePort, HoldfastProcess, TemporaryDirectory, until } from "@holdfast/testkit";
+import {
+  freePort,
+  HoldfastProcess,
+  needsLinux,
+  needsPosix,
+  TemporaryDirectory,
+  until,
+} from "@holdfast/testkit";
 
 import { commandsWith, served } from "./testing/command-harness.ts";
 
@@ -29,24 +36,30 @@ function serveIn(data: string, ...words: readonly string[]): HoldfastProcess {
   return new HoldfastProcess(["serve", "--data", data, ...FREE_PORTS, ...words]);
 }
 
-test("serve prints its addresses, registers the given services and stops on request", async () => {
-  using directory = new TemporaryDirectory();
-  await using handlers = await served([greeter]);
-  await using server = serveIn(directory.path, "--service-url", handlers.url, "--json");
-  const ready = await server.event("ready");
-  assert.equal(ready["ready"], true);
-  assert.equal(ready["pid"], server.pid);
-  const registered = await server.event("registered");
-  assert.deepEqual(registered["services"], ["greeter"]);
-  assert.equal(registered["created"], true);
-  const called = await run("call", "greeter/greet", '"Ada"', "--ingress-url", ready["ingressUrl"]);
-  assert.deepEqual([called.code, called.stdout], [0, '"Hello Ada"\n']);
-  server.signal("SIGTERM");
-  const { code, stdout, stderr } = await server.ended;
-  assert.equal(code, 0);
-  assert.match(stdout, /\{"event":"stopped"\}\n$/);
-  assert.equal(stderr, "");
-});
+const WITH_SIGNALS = { skip: needsPosix("signals between processes") };
+
+test(
+  "serve prints its addresses, registers the given services and stops on request",
+  WITH_SIGNALS,
+  async () => {
+    using directory = new TemporaryDirectory();
+    await using handlers = await served([greeter]);
+    await using server = serveIn(directory.path, "--service-url", handlers.url, "--json");
+    const ready = await server.event("ready");
+    assert.equal(ready["ready"], true);
+    assert.equal(ready["pid"], server.pid);
+    const registered = await server.event("registered");
+    assert.deepEqual(registered["services"], ["greeter"]);
+    assert.equal(registered["created"], true);
+    const called = await run("call", "greeter/greet", '"Ada"', "--ingress-url", ready["ingressUrl"]);
+    assert.deepEqual([called.code, called.stdout], [0, '"Hello Ada"\n']);
+    server.signal("SIGTERM");
+    const { code, stdout, stderr } = await server.ended;
+    assert.equal(code, 0);
+    assert.match(stdout, /\{"event":"stopped"\}\n$/);
+    assert.equal(stderr, "");
+  },
+);
 
 test("the banner shows the authentication and whether the data directory is new", async () => {
   using directory = new TemporaryDirectory();
@@ -81,7 +94,7 @@ test("services may start after the server", async () => {
   assert.deepEqual((await server.event("registered"))["services"], ["greeter"]);
 });
 
-test("a server keeps running when its output is no longer read", async () => {
+test("a server keeps running when its output is no longer read", WITH_SIGNALS, async () => {
   using directory = new TemporaryDirectory();
   const words = ["serve", "--data", directory.path, ...FREE_PORTS];
   await using server = new HoldfastProcess(words, { closeOutput: true });
@@ -100,7 +113,7 @@ test("a server keeps running when its output is no longer read", async () => {
 
 test(
   "a server keeps running when its log output goes to a full disk",
-  { skip: !existsSync("/dev/full") },
+  { skip: needsLinux("/dev/full") },
   async () => {
     using directory = new TemporaryDirectory();
     const wrapper = ["sh", "-c", 'exec "$@" 2> /dev/full', "sh"];
@@ -133,23 +146,27 @@ test("the first line has the addresses; a warning and a rejected registration fo
   assert.equal((await run("health", "--live", "--admin-url", adminUrl)).code, 5);
 });
 
-test("without --json the output is plain text, and a second signal exits immediately", async () => {
-  using directory = new TemporaryDirectory();
-  await using handlers = await served([greeter]);
-  await using server = serveIn(directory.path, "--service-url", handlers.url);
-  // Each address is the only text after its label, for scripts that parse the output.
-  const [, ingressUrl, adminUrl] = await server.says(/^ +Ingress +(.+)\n +Admin +(.+)\n/m);
-  assert.equal((await fetch(`${adminUrl}/readyz`)).status, 200);
-  await server.says(/Registered .*: greeter\n/);
-  // A waiting call keeps the server from closing immediately.
-  const parked = fetch(`${ingressUrl}/greeter/park`, { method: "POST" }).catch(() => undefined);
-  await isParked.promise;
-  server.signal("SIGINT");
-  await server.says(/"kind":"stopping"/);
-  server.signal("SIGINT");
-  assert.equal((await server.ended).code, 130);
-  await parked;
-});
+test(
+  "without --json the output is plain text, and a second signal exits immediately",
+  WITH_SIGNALS,
+  async () => {
+    using directory = new TemporaryDirectory();
+    await using handlers = await served([greeter]);
+    await using server = serveIn(directory.path, "--service-url", handlers.url);
+    // Each address is the only text after its label, for scripts that parse the output.
+    const [, ingressUrl, adminUrl] = await server.says(/^ +Ingress +(.+)\n +Admin +(.+)\n/m);
+    assert.equal((await fetch(`${adminUrl}/readyz`)).status, 200);
+    await server.says(/Registered .*: greeter\n/);
+    // A waiting call keeps the server from closing immediately.
+    const parked = fetch(`${ingressUrl}/greeter/park`, { method: "POST" }).catch(() => undefined);
+    await isParked.promise;
+    server.signal("SIGINT");
+    await server.says(/"kind":"stopping"/);
+    server.signal("SIGINT");
+    assert.equal((await server.ended).code, 130);
+    await parked;
+  },
+);
 
 test("an address in use results in exit code 10", async () => {
   using directory = new TemporaryDirectory();

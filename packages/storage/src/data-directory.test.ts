@@ -13,7 +13,7 @@ import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 
 import { Holdfast } from "@holdfast/server";
-import { temporaryDirectory } from "@holdfast/testkit";
+import { needsLinks, temporaryDirectory } from "@holdfast/testkit";
 
 import { openDataDirectory } from "./data-directory.ts";
 import { inspectDataDirectory } from "./doctor.ts";
@@ -63,19 +63,23 @@ test("a new data directory's entry is durable before anything is written into it
   assert.deepEqual(synced, [join(parent, "new"), parent]);
 });
 
-test("a marker file that cannot be written at startup causes only a warning", async (t) => {
-  const dir = temporaryDirectory(t);
-  // Use a dangling link, so that the write fails even for root.
-  symlinkSync(join(dir, "missing", "file"), join(dir, "running"));
-  const warnings: string[] = [];
-  const directory = await openDataDirectory(dir, { onWarning: (message) => warnings.push(message) });
-  assert.equal(directory.wasCrash, false);
-  assert.match(
-    warnings.join("\n"),
-    /running cannot be written, so a crash of this process will not be detected/,
-  );
-  await directory.close();
-});
+test(
+  "a marker file that cannot be written at startup causes only a warning",
+  { skip: needsLinks() },
+  async (t) => {
+    const dir = temporaryDirectory(t);
+    // Use a dangling link, so that the write fails even for root.
+    symlinkSync(join(dir, "missing", "file"), join(dir, "running"));
+    const warnings: string[] = [];
+    const directory = await openDataDirectory(dir, { onWarning: (message) => warnings.push(message) });
+    assert.equal(directory.wasCrash, false);
+    assert.match(
+      warnings.join("\n"),
+      /running cannot be written, so a crash of this process will not be detected/,
+    );
+    await directory.close();
+  },
+);
 
 test("a marker file that cannot be removed at shutdown causes a warning, and the directory is released", async (t) => {
   const dir = temporaryDirectory(t);

@@ -31,7 +31,7 @@ test("a second process is rejected with the holder's pid until the holder is kil
   await assert.rejects(lockDirectory(directory), {
     name: "DirectoryLockedError",
     pid: first.pid,
-    message: new RegExp(directory),
+    message: new RegExp(RegExp.escape(directory)),
   });
   await first.kill();
   await (await lockDirectory(directory)).release();

@@ -1,4 +1,4 @@
-import { spawn, type ChildProcess } from "node:child_process";
+import { spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { closeSync, openSync, readdirSync, readFileSync } from "node:fs";
 
 import { atExit } from "./at-exit.ts";
@@ -141,7 +141,8 @@ export class Child implements AsyncDisposable {
   /** Sends a signal to the process and its descendants. */
   signalAll(signal: NodeJS.Signals): void {
     if (this.#exit !== undefined || this.#process.pid === undefined) return;
-    for (const pid of [...descendantsOf(this.pid), this.pid]) killProcess(pid, signal);
+    for (const pid of descendantsOf(this.pid)) killProcess(pid, signal);
+    this.#process.kill(signal);
   }
 
   /** Sends SIGKILL to the process and its descendants. Killing only a tracer would leave the traced process running. */
@@ -237,13 +238,18 @@ function environmentOfPrograms(): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !ours.test(name)));
 }
 
-/** Returns the ids of a process's descendants, deepest first. Linux only. */
+/** Returns the ids of a process's descendants, deepest first. On Windows, the children of a Node process end with it. */
 function descendantsOf(pid: number): number[] {
+  if (process.platform === "win32") return [];
+  if (process.platform !== "linux") {
+    const children = spawnSync("pgrep", ["-P", String(pid)], { encoding: "utf8" }).stdout.match(/\d+/g) ?? [];
+    return children.map(Number).flatMap((child) => [...descendantsOf(child), child]);
+  }
   let threads: string[];
   try {
     threads = readdirSync(`/proc/${pid}/task`);
   } catch {
-    return []; // The process has exited, or there is no /proc.
+    return []; // The process has exited.
   }
   return threads.flatMap((thread) =>
     childrenOfThread(pid, thread).flatMap((child) => [...descendantsOf(child), child]),

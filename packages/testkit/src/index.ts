@@ -18,7 +18,7 @@ export {
 export { isRunning } from "./is-running.ts";
 export { natsProgram, type NatsServer, NatsServers } from "./nats-server.ts";
 export { PgBouncer, pgBouncerProgram } from "./pgbouncer.ts";
-export { needsLinux, needsPosix } from "./platform.ts";
+export { needsLinks, needsLinux, needsPosix } from "./platform.ts";
 export { type PostgresOptions, postgresPrograms, PostgresServer } from "./postgres-server.ts";
 export { runBuild, runProgram } from "./run-program.ts";
 export { seededRandom } from "./seeded-random.ts";

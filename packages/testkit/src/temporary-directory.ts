@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
@@ -13,7 +13,8 @@ export class TemporaryDirectory implements Disposable {
   readonly #forget = atExit(() => rmSync(this.path, REMOVAL));
 
   constructor(parent: string = tmpdir()) {
-    this.path = mkdtempSync(join(parent, "holdfast-test-"));
+    // Programs report resolved paths. The parent is a link on macOS, and can have a short name on Windows.
+    this.path = realpathSync.native(mkdtempSync(join(parent, "holdfast-test-")));
   }
 
   /** Creates an empty subdirectory and returns its path. */

@@ -15,7 +15,7 @@ import {
   StoreCorruptError,
   StoreUpgradeError,
 } from "@holdfast/server";
-import { temporaryDirectory } from "@holdfast/testkit";
+import { needsLinks, temporaryDirectory } from "@holdfast/testkit";
 
 import { failureOf } from "../failure.ts";
 import { exitCodeOfFailure, startFailure } from "./start-failure.ts";
@@ -67,20 +67,22 @@ test("damaged data has a different exit code than a failure that a restart can f
 
 const file = (path) => writeFileSync(path, "the output of some other program\n");
 
-for (const [name, make, said, data = "."] of [
+for (const [name, make, said, data = ".", skip = false] of [
   ["log", file, /log is a file, but must be a directory\. Move it/],
   ["above", file, /above is a file, but must be a directory/, "above/data"],
   [
     "log",
     (path) => symlinkSync("not-mounted", path),
     /log is a link to not-mounted, which is not a directory/,
+    ".",
+    needsLinks(),
   ],
-  ["log", (path) => symlinkSync("log", path), /log is a link to log/],
+  ["log", (path) => symlinkSync("log", path), /log is a link to log/, ".", needsLinks()],
   ["checkpoint.db-wal", mkdirSync, /-wal is a directory, but must be a file/],
   ["lock.db", file, /lock\.db was overwritten.*It contains no data/],
   ["moved", mkdirSync, /^Cannot use the data in .*EISDIR/],
 ] as const) {
-  test(`an obstructing entry at ${name} is reported: ${said.source}`, async (t) => {
+  test(`an obstructing entry at ${name} is reported: ${said.source}`, { skip }, async (t) => {
     const directory = temporaryDirectory(t);
     make(join(directory, name));
     await assert.rejects(

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
-import { TemporaryDirectory } from "@holdfast/testkit";
+import { needsLinks, TemporaryDirectory } from "@holdfast/testkit";
 
 const ROOT = fileURLToPath(new URL("../../../../", import.meta.url));
 const TIMEOUT_MS = 300_000;
@@ -31,28 +31,35 @@ const PROJECTS = [
 ] as const;
 
 for (const [module, moduleResolution, types, program] of PROJECTS) {
-  test(`"moduleResolution": "${moduleResolution}" with the types of ${types.join() || "the web"}`, () => {
-    const folder = new TemporaryDirectory().path;
-    symlinkSync(join(ROOT, "node_modules"), join(folder, "node_modules"), "junction");
-    const compilerOptions = {
-      strict: true,
-      target: "es2024",
-      lib: ["es2024", "esnext.disposable", "dom", "dom.iterable", "dom.asynciterable"],
-      module,
-      moduleResolution,
-      types,
-      allowImportingTsExtensions: true,
-      skipLibCheck: true,
-      noEmit: true,
-    };
-    writeFileSync(join(folder, "package.json"), `{"type":"module"}`);
-    writeFileSync(join(folder, "program.ts"), program);
-    writeFileSync(join(folder, "tsconfig.json"), JSON.stringify({ compilerOptions, files: ["program.ts"] }));
-    const compiler = join(ROOT, "node_modules/typescript/bin/tsc");
-    const { status, stdout } = spawnSync(process.execPath, [compiler, "--pretty", "false", "-p", folder], {
-      encoding: "utf8",
-      timeout: TIMEOUT_MS,
-    });
-    assert.equal(status, 0, stdout);
-  });
+  test(
+    `"moduleResolution": "${moduleResolution}" with the types of ${types.join() || "the web"}`,
+    { skip: needsLinks("junction") },
+    () => {
+      const folder = new TemporaryDirectory().path;
+      symlinkSync(join(ROOT, "node_modules"), join(folder, "node_modules"), "junction");
+      const compilerOptions = {
+        strict: true,
+        target: "es2024",
+        lib: ["es2024", "esnext.disposable", "dom", "dom.iterable", "dom.asynciterable"],
+        module,
+        moduleResolution,
+        types,
+        allowImportingTsExtensions: true,
+        skipLibCheck: true,
+        noEmit: true,
+      };
+      writeFileSync(join(folder, "package.json"), `{"type":"module"}`);
+      writeFileSync(join(folder, "program.ts"), program);
+      writeFileSync(
+        join(folder, "tsconfig.json"),
+        JSON.stringify({ compilerOptions, files: ["program.ts"] }),
+      );
+      const compiler = join(ROOT, "node_modules/typescript/bin/tsc");
+      const { status, stdout } = spawnSync(process.execPath, [compiler, "--pretty", "false", "-p", folder], {
+        encoding: "utf8",
+        timeout: TIMEOUT_MS,
+      });
+      assert.equal(status, 0, stdout);
+    },
+  );
 }

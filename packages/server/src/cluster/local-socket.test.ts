@@ -4,6 +4,8 @@ import { createServer, get } from "node:http";
 import { connect } from "node:net";
 import { describe, it } from "node:test";
 
+import { needsLinux } from "@holdfast/testkit";
+
 import { systemClock } from "../base/clock.ts";
 import { acceptLink, dialLink } from "./link-handshake.ts";
 import { LocalServer, pathOf, PROOF_HEADER } from "./local-socket.ts";
@@ -34,7 +36,7 @@ function dial(t, socketName, secret = SECRET) {
   });
 }
 
-describe("a link over a local socket", { skip: process.platform !== "linux" && "requires Linux" }, () => {
+describe("a link over a local socket", { skip: needsLinux("abstract sockets") }, () => {
   it("carries bytes in both directions", async (t) => {
     const { server } = await listen(t);
     const { socket } = await dial(t, server.name);

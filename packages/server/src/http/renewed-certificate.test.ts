@@ -3,7 +3,7 @@ import { renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 
-import { makeCertificate, temporaryDirectory, type TestCertificate } from "@holdfast/testkit";
+import { makeCertificate, needsPosix, temporaryDirectory, type TestCertificate } from "@holdfast/testkit";
 
 import { readKeyPair } from "./key-pair.ts";
 import { RenewedCertificate } from "./renewed-certificate.ts";
@@ -44,22 +44,26 @@ describe("a renewed certificate", () => {
     assert.equal(certificate.current.key, second.key);
   });
 
-  it("is used when a symlink points to another directory, as in a Kubernetes volume", async (t) => {
-    const directory = temporaryDirectory(t);
-    const [first, second] = [makeCertificate({ names: NAMES }), makeCertificate({ names: NAMES })];
-    const point = (pair: TestCertificate, name: string): void => {
-      const version = temporaryDirectory(t);
-      write(version, pair);
-      symlinkSync(version, join(directory, name));
-      renameSync(join(directory, name), join(directory, "..data"));
-    };
-    point(first, "..first");
-    for (const name of ["tls.crt", "tls.key"]) symlinkSync(join("..data", name), join(directory, name));
-    const certificate = await open(t, directory);
-    point(second, "..second");
-    await certificate.look();
-    assert.equal(certificate.current.cert, second.cert);
-  });
+  it(
+    "is used when a symlink points to another directory, as in a Kubernetes volume",
+    { skip: needsPosix("replacing a link atomically") },
+    async (t) => {
+      const directory = temporaryDirectory(t);
+      const [first, second] = [makeCertificate({ names: NAMES }), makeCertificate({ names: NAMES })];
+      const point = (pair: TestCertificate, name: string): void => {
+        const version = temporaryDirectory(t);
+        write(version, pair);
+        symlinkSync(version, join(directory, name));
+        renameSync(join(directory, name), join(directory, "..data"));
+      };
+      point(first, "..first");
+      for (const name of ["tls.crt", "tls.key"]) symlinkSync(join("..data", name), join(directory, name));
+      const certificate = await open(t, directory);
+      point(second, "..second");
+      await certificate.look();
+      assert.equal(certificate.current.cert, second.cert);
+    },
+  );
 
   it("is not used until its key is present, and only a persistent mismatch is a failure", async (t) => {
     const directory = temporaryDirectory(t);

@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { after, describe, it } from "node:test";
 
-import { until } from "@holdfast/testkit";
+import { needsLinux, until } from "@holdfast/testkit";
 
 import { AdminHarness } from "../admin/testing/admin-harness.ts";
 import { IngressHarness } from "../ingress/testing/ingress-harness.ts";
@@ -79,7 +79,7 @@ function timerOf(port: number, client: Socket): string | undefined {
   return row?.[5]?.slice(0, 2);
 }
 
-const skip = process.platform !== "linux";
+const skip = needsLinux("/proc");
 
 it("TCP keepalive probes an idle client, which may have lost power", { skip }, async (t) => {
   for (const { server } of [ingress, admin]) {

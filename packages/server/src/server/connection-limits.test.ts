@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
+import { needsLinux } from "@holdfast/testkit";
+
 import { refusedConnections } from "../http/refused-connections.ts";
 import { loadConfig, type LoadedConfig } from "./config.ts";
 import { fitConnections, openFilesMax, parseOpenFilesMax } from "./connection-limits.ts";
@@ -60,7 +62,7 @@ describe("the open file limit", () => {
     assert.equal(parseOpenFilesMax(""), undefined);
   });
 
-  it("is known on Linux", { skip: process.platform !== "linux" }, () => {
+  it("is known on Linux", { skip: needsLinux("/proc") }, () => {
     assert.ok((openFilesMax() ?? 0) > 0);
   });
 });

@@ -6,7 +6,7 @@ import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 
-import { TemporaryDirectory } from "@holdfast/testkit";
+import { needsLinux, TemporaryDirectory } from "@holdfast/testkit";
 
 import { send } from "../ingress/testing/ingress-harness.ts";
 import { loadConfig } from "./config.ts";
@@ -39,7 +39,8 @@ describe("the admin API", () => {
     ["", "", "refused"],
   ];
   for (const [host, token, expected] of rows) {
-    it(`on "${host}" with ${token === "" ? "no token" : "a token"}: ${expected}`, async () => {
+    const skip = host === "127.0.0.2" && needsLinux("a second loopback address");
+    it(`on "${host}" with ${token === "" ? "no token" : "a token"}: ${expected}`, { skip }, async () => {
       const starting = start({ "admin.host": host, "admin.token": token });
       if (expected === "refused") {
         await assert.rejects(starting, { code: "config-invalid", message: /admin\.token is not set/ });

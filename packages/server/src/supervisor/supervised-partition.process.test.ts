@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { isRunning, until } from "@holdfast/testkit";
+import { isRunning, needsLinux, until } from "@holdfast/testkit";
 
 import { systemClock } from "../base/clock.ts";
 import { MISSED_PINGS_MAX } from "./ping-watch.ts";
 import { SupervisedPartition } from "./supervised-partition.ts";
 
-const options = { skip: process.platform !== "linux" && "needs /proc" };
+const options = { skip: needsLinux("/proc") };
 
 /** Supervises a program whose first process runs `first` instead of becoming ready. The test fires the ping timer. */
 async function supervise(t, first: string) {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { Child, TemporaryDirectory } from "@holdfast/testkit";
+import { Child, needsLinux, TemporaryDirectory } from "@holdfast/testkit";
 
 import { EmbeddedLog } from "./embedded-log.ts";
 import { batchOf, readAll, sequence } from "./log.contract.ts";
@@ -101,7 +101,7 @@ describe("the embedded log in a process", () => {
     await log.close();
   });
 
-  const isLimited = { skip: process.platform === "win32" };
+  const isLimited = { skip: needsLinux("the limits that ulimit sets") };
 
   it("continues after a full disk, regardless of the appends in flight", isLimited, async () => {
     assert.equal(await outputOf(FILLER, 'trap "" XFSZ; ulimit -f 4096'), "full,full,ok,ok,2");

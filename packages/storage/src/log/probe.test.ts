@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { describe, it } from "node:test";
 
-import { TemporaryDirectory } from "@holdfast/testkit";
+import { needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
 import { probeDisk } from "./probe.ts";
 import { FaultDisk } from "./testing/fault-disk.ts";
@@ -45,26 +45,30 @@ describe("the disk probe", () => {
     assert.match(warnings[0] ?? "", /sync in \/data takes 5 µs/);
   });
 
-  it("warns about in-memory, container overlay and network file systems", () => {
-    const mounts = [
-      "/dev/sda / ext4 rw 0 0",
-      "none /data tmpfs rw 0 0",
-      "none /data/with\\040blank 9p rw 0 0",
-      "none /database nfs4 rw 0 0",
-      "none /over overlay rw 0 0",
-    ].join("\n");
-    const warningsAt = (dir: string): string => {
-      const disk = new FaultDisk({ random: () => 0.5 });
-      disk.makeDirectory(dir);
-      return probeDisk({ dir, disk, nowMicros: stepping(100), mounts }).warnings.join();
-    };
-    assert.equal(warningsAt("/srv"), "");
-    assert.match(warningsAt("/data"), /type tmpfs/);
-    assert.match(warningsAt("/data/log"), /type tmpfs/);
-    assert.match(warningsAt("/data/with blank/log"), /type 9p/);
-    assert.match(warningsAt("/database/x"), /type nfs4/);
-    assert.match(warningsAt("/over"), /type overlay/);
-  });
+  it(
+    "warns about in-memory, container overlay and network file systems",
+    { skip: needsPosix("the paths of a mount table") },
+    () => {
+      const mounts = [
+        "/dev/sda / ext4 rw 0 0",
+        "none /data tmpfs rw 0 0",
+        "none /data/with\\040blank 9p rw 0 0",
+        "none /database nfs4 rw 0 0",
+        "none /over overlay rw 0 0",
+      ].join("\n");
+      const warningsAt = (dir: string): string => {
+        const disk = new FaultDisk({ random: () => 0.5 });
+        disk.makeDirectory(dir);
+        return probeDisk({ dir, disk, nowMicros: stepping(100), mounts }).warnings.join();
+      };
+      assert.equal(warningsAt("/srv"), "");
+      assert.match(warningsAt("/data"), /type tmpfs/);
+      assert.match(warningsAt("/data/log"), /type tmpfs/);
+      assert.match(warningsAt("/data/with blank/log"), /type 9p/);
+      assert.match(warningsAt("/database/x"), /type nfs4/);
+      assert.match(warningsAt("/over"), /type overlay/);
+    },
+  );
 
   it("replaces the file that an interrupted probe left", () => {
     const disk = newDisk();

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import { describe, it } from "node:test";
 import { crc32 } from "node:zlib";
 
@@ -62,7 +63,7 @@ describe("recovery", () => {
     const { disk, sizes, proven } = writeSample();
     const outcomes = { whole: 0, shorter: 0, stopped: 0 };
     for (const fileName of disk.list(DIRECTORY)) {
-      const path = `${DIRECTORY}/${fileName}`;
+      const path = join(DIRECTORY, fileName);
       const length = disk.contents(path).length;
       for (let offset = 0; offset < length; offset++) {
         // Test every byte of the headers, which start at sector boundaries. `frame.test.ts` covers every byte of a payload.
@@ -82,7 +83,7 @@ describe("recovery", () => {
     const { disk, sizes, proven } = writeSample();
     const random = seededRandom(1);
     for (const fileName of disk.list(DIRECTORY)) {
-      const path = `${DIRECTORY}/${fileName}`;
+      const path = join(DIRECTORY, fileName);
       const contents = disk.contents(path);
       for (let offset = 0; offset < contents.length; offset += 512) {
         const zeroed = contents.slice().fill(0, offset, offset + 512);
@@ -104,7 +105,7 @@ describe("recovery", () => {
     const { disk, sizes } = writeSample();
     const names = disk.list(DIRECTORY).toSorted();
     for (const [index, name] of names.entries()) {
-      const path = `${DIRECTORY}/${name}`;
+      const path = join(DIRECTORY, name);
       const contents = disk.contents(path);
       disk.unlink(path);
       if (index === 0) {
@@ -262,7 +263,7 @@ describe("recovery", () => {
 
   it("a segment of an unknown version stops recovery with an error that names the file", () => {
     const { disk } = writeSample();
-    const path = `${DIRECTORY}/${String(disk.list(DIRECTORY).toSorted()[1])}`;
+    const path = join(DIRECTORY, String(disk.list(DIRECTORY).toSorted()[1]));
     const bytes = disk.contents(path);
     bytes[4] = SEGMENT_VERSION + 1;
     new DataView(bytes.buffer).setUint32(68, crc32(bytes.subarray(0, 68)), true);
@@ -290,7 +291,7 @@ describe("recovery", () => {
     const { disk, options } = newLab(2, SEGMENT_BYTES);
     disk.makeDirectory(DIRECTORY);
     for (const name of ["notes.txt", "0000000000000001.segment", "00000001-1.segment"]) {
-      disk.place(`${DIRECTORY}/${name}`, new Uint8Array(5));
+      disk.place(join(DIRECTORY, name), new Uint8Array(5));
     }
     const writer = LogWriter.open(options);
     assert.deepEqual(writer.report.ignoredFiles, [
@@ -342,5 +343,5 @@ function corruption(step: () => unknown): { report: LogCorruptionReport; message
 function onlyFile(disk: FaultDisk): string {
   const names = disk.list(DIRECTORY);
   assert.equal(names.length, 1);
-  return `${DIRECTORY}/${String(names[0])}`;
+  return join(DIRECTORY, String(names[0]));
 }

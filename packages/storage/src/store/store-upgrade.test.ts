@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import fs, { copyFileSync, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import fs, { copyFileSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { beforeEach, describe, it } from "node:test";
 
-import { TemporaryDirectory } from "@holdfast/testkit";
+import { needsLinux, TemporaryDirectory } from "@holdfast/testkit";
 
 import { SqliteStore } from "./sqlite-store.ts";
 import { StoreCorruptError, StoreUpgradeError } from "./store.ts";
@@ -61,10 +61,9 @@ describe("a store of format 3", () => {
     database.close();
   });
 
-  const canTell = existsSync("/proc/self/fd");
   it(
     "is closed before it is replaced on Windows, after the new one was synced",
-    { skip: !canTell },
+    { skip: needsLinux("/proc") },
     async (t) => {
       const { renameSync } = fs;
       t.mock.property(process, "platform", "win32");

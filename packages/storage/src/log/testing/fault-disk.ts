@@ -1,4 +1,4 @@
-import { dirname } from "node:path";
+import { dirname, normalize } from "node:path";
 
 import type { Disk, DiskFile } from "../disk.ts";
 
@@ -86,13 +86,13 @@ export class FaultDisk implements Disk {
     if (this.#opensUntilFailure > 0 && --this.#opensUntilFailure === 0)
       throw this.#inject("open", "EMFILE", path);
     const directory = this.#directory(dirname(path));
-    let inode = directory.names.get(path);
+    let inode = directory.names.get(normalize(path));
     if (mode === "create") {
       if (inode !== undefined) throw systemError("EEXIST", path);
       this.#change(path);
       inode = new Inode();
-      directory.names.set(path, inode);
-      directory.pending.push([{ name: path, inode }]);
+      directory.names.set(normalize(path), inode);
+      directory.pending.push([{ name: normalize(path), inode }]);
     }
     if (inode === undefined) throw systemError("ENOENT", path);
     return this.#handle(inode, path);
@@ -104,27 +104,28 @@ export class FaultDisk implements Disk {
 
   rename(from: string, to: string): void {
     const directory = this.#directory(dirname(from));
-    const inode = directory.names.get(from);
+    const inode = directory.names.get(normalize(from));
     if (inode === undefined) throw systemError("ENOENT", from);
     this.#change(from);
-    directory.names.delete(from);
-    directory.names.set(to, inode);
+    directory.names.delete(normalize(from));
+    directory.names.set(normalize(to), inode);
     directory.pending.push([
-      { name: from, inode: undefined },
-      { name: to, inode },
+      { name: normalize(from), inode: undefined },
+      { name: normalize(to), inode },
     ]);
   }
 
   unlink(path: string): void {
     const directory = this.#directory(dirname(path));
-    if (!directory.names.has(path)) throw systemError("ENOENT", path);
+    if (!directory.names.has(normalize(path))) throw systemError("ENOENT", path);
     this.#change(path);
-    directory.names.delete(path);
-    directory.pending.push([{ name: path, inode: undefined }]);
+    directory.names.delete(normalize(path));
+    directory.pending.push([{ name: normalize(path), inode: undefined }]);
   }
 
   makeDirectory(directory: string): void {
-    if (!this.#directories.has(directory)) this.#directories.set(directory, new Directory());
+    if (!this.#directories.has(normalize(directory)))
+      this.#directories.set(normalize(directory), new Directory());
   }
 
   syncDirectory(path: string): void {
@@ -213,8 +214,8 @@ export class FaultDisk implements Disk {
     const inode = new Inode();
     inode.cache = bytes.slice();
     inode.durable = bytes.slice();
-    directory.names.set(path, inode);
-    directory.durable.set(path, inode);
+    directory.names.set(normalize(path), inode);
+    directory.durable.set(normalize(path), inode);
   }
 
   /** Returns an independent copy of the disk in its current state. */
@@ -250,13 +251,13 @@ export class FaultDisk implements Disk {
   }
 
   #directory(path: string): Directory {
-    const directory = this.#directories.get(path);
+    const directory = this.#directories.get(normalize(path));
     if (directory === undefined) throw systemError("ENOENT", path);
     return directory;
   }
 
   #inode(path: string): Inode {
-    const inode = this.#directory(dirname(path)).names.get(path);
+    const inode = this.#directory(dirname(path)).names.get(normalize(path));
     if (inode === undefined) throw systemError("ENOENT", path);
     return inode;
   }
