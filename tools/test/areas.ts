@@ -102,6 +102,27 @@ export const AREAS: readonly Area[] = [
     dependsOn: ["packages/cli/bin/", "packages/cli/src/init/"],
   },
   {
+    name: "platforms",
+    minutes: 11,
+    paths: ["tools/platforms/", "tools/bootstrap.", ".gitattributes"],
+    dependsOn: [
+      "packages/storage/",
+      "packages/cli/bin/",
+      "packages/cli/src/dev/",
+      "packages/cli/src/init/",
+      "tools/package/",
+      "tools/launcher.",
+      `${SLIPWAY}processes/`,
+      `${SLIPWAY}runtimes/local/`,
+    ],
+  },
+  {
+    name: "real-projects",
+    minutes: 6,
+    paths: ["packages/cli/src/init/real-projects.", "packages/cli/src/init/other-runtimes."],
+    dependsOn: ["packages/cli/src/init/", "packages/cli/bin/", "tools/package/"],
+  },
+  {
     name: "examples",
     minutes: 4,
     paths: ["examples/", "packages/ai/"],

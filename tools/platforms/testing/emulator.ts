@@ -1,5 +1,6 @@
 /** Runs another platform's build of the pinned Node on Linux x64. */
-import { existsSync, mkdirSync, readFileSync, renameSync } from "node:fs";
+import { execSync } from "node:child_process";
+import { existsSync, mkdirSync, readFileSync, realpathSync, renameSync } from "node:fs";
 import { join } from "node:path";
 
 import { Child, type ChildOptions, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
@@ -11,6 +12,12 @@ export type ProcessOptions = Pick<ChildOptions, "directory" | "environment">;
 export abstract class Emulator implements AsyncDisposable {
   protected readonly home = new TemporaryDirectory();
   readonly #children: Child[] = [];
+
+  /** The script that runs npm, as the first argument of `start` or `run`. */
+  abstract readonly npm: string;
+
+  /** Returns the emulated platform's spelling of an absolute path of the host. */
+  abstract path(path: string): string;
 
   protected abstract nodeCommand(): Pick<ChildOptions, "command" | "args" | "environment">;
 
@@ -67,6 +74,11 @@ export async function downloadNode(name: string): Promise<string> {
   // Another test process may have downloaded it in the meantime.
   if (!existsSync(directory)) renameSync(work.file("package/bin"), directory);
   return directory;
+}
+
+/** Returns the directory of the host's npm, which is the same program on every platform. */
+export function hostNpm(): string {
+  return join(realpathSync(execSync("command -v npm", { encoding: "utf8" }).trim()), "../..");
 }
 
 /** The variables of the npm that runs the tests contain paths of the host. */
