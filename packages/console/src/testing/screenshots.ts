@@ -15,7 +15,7 @@ await until(async () => (await waiting()) !== undefined, "the rollout's approval
 const [incident] = (await admin.incidents()).open;
 
 await saveScreenshots(server.adminUrl, join(import.meta.dirname, "../../../../docs/operations/console"), [
-  { name: "call-tree", path: `invocations/${(await waiting()).id}?view=tree`, height: 1_060 },
+  { name: "call-tree", path: `invocations/${(await waiting()).id}?view=tree`, height: 1_160 },
   { name: "overview", path: "?last=6h", height: 1_040 },
   { name: "incident", path: `incidents/${incident.id}`, height: 980 },
   { name: "service", path: "services/billing", height: 780, colorScheme: "dark" },
