@@ -41,7 +41,10 @@ export type RunningSupervisor = Omit<RunningServer, "engine"> & {
 };
 
 /** Resolves when every partition is ready. Rejects with `PartitionStartError` if one of them cannot start. */
-export async function startSupervisor(options: SupervisorOptions): Promise<RunningSupervisor> {
+export async function startSupervisor({
+  program,
+  ...options
+}: SupervisorOptions): Promise<RunningSupervisor> {
   const begun = performance.now();
   const { config: given, log } = prepare(options);
   refuseUnsupported(given.values);
@@ -61,7 +64,7 @@ export async function startSupervisor(options: SupervisorOptions): Promise<Runni
   const write = sinkOf(options);
   const onMoved = (error: Error): void => endFailed(options, log, error);
   const server = {
-    program: options.program,
+    program,
     log,
     write,
     onMoved,
