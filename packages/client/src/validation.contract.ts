@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { inspect } from "node:util";
+import { runInNewContext } from "node:vm";
 
 import { DAY } from "@holdfast/protocol";
 import { object, service, workflow } from "@holdfast/sdk";
@@ -105,8 +106,9 @@ async function callContract(t: TestContext, { client }): Promise<void> {
     for (const [option, code, values] of [
       ["idempotencyKey", "idempotency-key-invalid", [""]],
       ["idempotencyKey", "request-invalid", [Number.NaN, Infinity, {}, Promise.resolve("a"), () => "a"]],
+      ["idempotencyKey", "request-invalid", [false, Symbol("a"), new Date("never"), runInNewContext("({})")]],
       ["delay", "delay-invalid", [Infinity, Number.NaN, -1, 1e300, "", "soon", "1M", {}]],
-      ["scope", "scope-invalid", ["", "a b", Number.NaN]],
+      ["scope", "scope-invalid", ["", "a b", Number.NaN, false]],
       ["limitKey", "scope-invalid", ["", "without-scope"]],
       ["priority", "queue-options-invalid", [Infinity, Number.NaN, ""]],
       ["expireAfter", "queue-options-invalid", [Infinity, Number.NaN, -1, ""]],
@@ -177,7 +179,13 @@ async function adminContract(t: TestContext, { engines, schedules, setRule }): P
   await t.test("a rule accepts an infinite concurrency, but NaN does not remove a limit", async () => {
     const concurrency = (): number => engines[0].tables.limitRules.get("acme").concurrency;
     await setRule("acme", { concurrency: 2, rate: null });
-    for (const rule of [{ concurrency: Number.NaN }, { concurrency: -1 }, { weight: Infinity }])
+    for (const rule of [
+      { concurrency: Number.NaN },
+      { concurrency: -1 },
+      { weight: Infinity },
+      { expireAfter: Infinity },
+      { debounceMax: Infinity },
+    ])
       await assert.rejects(setRule("acme", rule), { status: 400 });
     assert.equal(concurrency(), 2);
     await setRule("acme", { concurrency: Infinity });

@@ -59,7 +59,7 @@ export function flowOption(options: FlowControl | null | undefined): FlowControl
 
 /**
  * Converts an identifier to a string. Numbers and objects such as database IDs are accepted. A value whose string does not
- * identify it, such as NaN or a promise, is rejected, because unrelated calls would share that string.
+ * identify it, such as NaN, false or a promise, is rejected, because unrelated calls would share that string.
  */
 export function identifierOption(
   raw: unknown,
@@ -67,15 +67,19 @@ export function identifierOption(
 ): string | undefined {
   if (raw === undefined || raw === null) return undefined;
   if (typeof raw === "string") return raw;
-  const value: { toString?: () => string } = raw;
-  const isIdentifier =
-    typeof raw === "number"
-      ? Number.isFinite(raw)
-      : typeof raw !== "function" && value.toString !== Object.prototype.toString;
-  if (isIdentifier && typeof value.toString === "function") return value.toString();
+  const text = identifyingString(raw);
+  if (text !== undefined) return text;
   const found = typeof raw === "number" ? raw : `a value of type ${typeof raw}`;
   const code = name === "idempotencyKey" ? "request-invalid" : "scope-invalid";
   throw new HoldfastError(code, { reason: `${name} must be a string, but got ${found}` });
+}
+
+function identifyingString(value: { toString?: () => string }): string | undefined {
+  const isNumeric = typeof value === "number" || typeof value === "bigint" || value instanceof Date;
+  if (isNumeric ? !Number.isFinite(Number(value)) : typeof value !== "object") return undefined;
+  const text = typeof value.toString === "function" ? value.toString() : undefined;
+  // Compare the results and not the methods, because an object can come from another realm, as it does in Jest.
+  return text === Object.prototype.toString.call(value) ? undefined : text;
 }
 
 /** Converts a duration to the string that the server validates. A number means milliseconds, as it does in a handler. */

@@ -51,10 +51,10 @@ const BURST_MS = 100;
 
 type Given = { readonly [Name in keyof LimitRuleOptions]?: unknown };
 
-/** Converts a program's rule to the form that JSON can carry: `null` is absent, and `Infinity` is no limit. */
+/** Converts a program's rule to the form that JSON can carry: `null` is absent, and an infinite concurrency is no limit. */
 export function normalizeRule<Rule extends LimitRuleOptions>(rule: Rule): Rule {
   const entries = Object.entries<unknown>(rule).filter(
-    ([name, value]) => value !== null && !(value === Infinity && UNLIMITED_IF_ABSENT.includes(name)),
+    ([name, value]) => value !== null && !(value === Infinity && name === "concurrency"),
   );
   const normal = Object.fromEntries(entries) as Rule;
   if (rule.concurrency !== Infinity) return normal;
@@ -64,8 +64,6 @@ export function normalizeRule<Rule extends LimitRuleOptions>(rule: Rule): Rule {
     ? normal
     : { ...normal, concurrency: CONCURRENCY_MAX };
 }
-
-const UNLIMITED_IF_ABSENT = ["concurrency", "expireAfter", "debounceMax"];
 
 /** Validates a rule's settings. Returns the stored form, or an error message. */
 export function readRuleLimits(pattern: string, given: Given): RuleLimits | string {
