@@ -3,6 +3,7 @@
  * real time.
  */
 
+// Imported explicitly, because tests replace the globals with fakes.
 import { performance } from "node:perf_hooks";
 import { clearImmediate, setImmediate } from "node:timers";
 
@@ -25,7 +26,6 @@ import {
 import { type PartitionLog, LogMemory, MemoryLog, MemoryStore, StoreMemory } from "@holdfast/storage";
 
 import { resumeRestarts } from "../admin/restart/sliced-restart.ts";
-// Imported explicitly, because tests replace the globals with fakes.
 import { TIME_MAX } from "../base/clock.ts";
 import { VirtualClock } from "../base/virtual-clock.ts";
 import { readEngineSettings, SETTING_NAMES, type SettingOverrides } from "../engine/engine-settings.ts";
@@ -147,7 +147,7 @@ export class TestEngine extends LocalClient {
       throw new TypeError(
         `startTime must be a number of milliseconds since the Unix epoch, but is ${formatInvalid(start)}.`,
       );
-    const clock = new TestClock(startTime);
+    const clock = new TestClock(Math.ceil(startTime));
     return TestEngine.#start({
       clock,
       memory: new LogMemory(),
@@ -280,7 +280,8 @@ export class TestEngine extends LocalClient {
     const ms = typeof by === "number" ? by : parseDuration(String(by));
     if (ms === undefined || !Number.isFinite(ms))
       throw new RangeError(`Invalid duration "${by}". Use a value such as "90s", "3d" or "1h30m"`);
-    const until = this.clock.now() + ms;
+    // The log stores only whole milliseconds.
+    const until = Math.ceil(this.clock.now() + ms);
     await this.#whenIdle();
     while (this.clock.step(until)) await this.#whenIdle();
     this.#replays?.requireTold();
