@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { test } from "node:test";
 
 import { connect } from "@holdfast/client";
+import { UNLIMITED } from "@holdfast/protocol";
 import { event, fetchHandler, handler, object, serve, service, workflow } from "@holdfast/sdk";
 import { Holdfast, loadConfig, startServer } from "@holdfast/server";
 import { createTestEngine } from "@holdfast/server/testing";
@@ -109,4 +110,21 @@ test("an invalid number is rejected before anything is opened", async () => {
     await assert.rejects(Holdfast.open({ dir, services: [], drainTimeout: value }), /drainTimeout must be/);
   }
   assert.equal(existsSync(dir), false);
+});
+
+test("a bulk action with an infinite limit does not get the server's default limit", async () => {
+  let limit;
+  const fetch = async (_url, { body }) => {
+    ({ limit } = await new Response(body).json());
+    return Response.json({});
+  };
+  await connect({ fetch }).admin.invocations.bulk({ action: "cancel", filter: {}, limit: Infinity });
+  assert.equal(limit, UNLIMITED);
+});
+
+test("the test engine rounds a fractional time up", async () => {
+  await using engine = await createTestEngine({ services: [plain], startTime: 1_000.5 });
+  await engine.advance(1_000 / 3);
+  assert.equal(engine.clock.now(), 1_335);
+  assert.equal(await engine.call(plain.run), "done");
 });

@@ -21,7 +21,7 @@ import type {
   StepOutput,
   Tags,
 } from "@holdfast/protocol";
-import { formatTagFilter } from "@holdfast/protocol";
+import { formatTagFilter, UNLIMITED } from "@holdfast/protocol";
 
 import { jsonBody, type RequestOptions, type Transport } from "../transport.ts";
 import { itemsOf, type Listed } from "./listed.ts";
@@ -251,7 +251,7 @@ export class InvocationAdmin implements ActionMethods {
 
   /** Applies one action to all matching invocations. Returns immediately. Use `bulkProgress` to track the action. */
   bulk(request: BulkRequest): Promise<BulkProgress> {
-    const limit = request.limit === Infinity ? undefined : request.limit;
+    const limit = request.limit === Infinity ? UNLIMITED : request.limit;
     return this.#transport.exchange("POST", ["invocations", "bulk"], { ...request, limit });
   }
 
