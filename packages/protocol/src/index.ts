@@ -525,4 +525,4 @@ export {
   type NumberRule,
 } from "./number-option.ts";
 export { requestJson } from "./request-json.ts";
-export { isFirstWarning, warnOfUnknownOptions, type OptionNames, type Warn } from "./unknown-options.ts";
+export { isFirstWarning, warnOfUnknownOptions, type OptionNames } from "./unknown-options.ts";

@@ -7,8 +7,6 @@ type Names = { readonly [name: string]: true | Names };
 /** Every option of a type, so that the compiler keeps the list complete. A nested list describes a nested object. */
 export type OptionNames<Options> = { readonly [Name in keyof Options]-?: true | Names };
 
-export type Warn = (message: string) => void;
-
 /** Option names can come from data, so the number of warnings for one recipient is bounded. */
 const WARNINGS_MAX = 1_000;
 const NAME_LENGTH_MAX = 100;
@@ -33,7 +31,7 @@ export function warnOfUnknownOptions(
   options: unknown,
   names: Names,
   where: string,
-  warn: Warn = warnOnConsole,
+  warn: (message: string) => void = warnOnConsole,
   recipient: object = warn,
 ): void {
   const visit = (object: unknown, known: Names, prefix: string): void => {

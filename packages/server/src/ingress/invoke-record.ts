@@ -40,7 +40,7 @@ export type ValidCall = {
   readonly queueing: Queueing | undefined;
 };
 
-export type KeyLimits = Pick<IngressSettings, "keyBytesMax" | "idempotencyKeyBytesMax">;
+type KeyLimits = Pick<IngressSettings, "keyBytesMax" | "idempotencyKeyBytesMax">;
 
 /** Throws if no engine can run the call as the caller intends. */
 export function validateCall(call: ParsedCall, now: number): ValidCall {
