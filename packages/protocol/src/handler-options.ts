@@ -4,6 +4,7 @@
  */
 
 import { DAY, MINUTE, formatDuration } from "./duration.ts";
+import { UNLIMITED } from "./number-option.ts";
 
 type DurationOption = {
   readonly defaultMs: number;
@@ -123,7 +124,8 @@ export function shownDurations(handler: Partial<HandlerDurations>): ReadonlyMap<
   const shown = new Map<string, ShownDuration>();
   for (const { field, column, label } of DURATIONS) {
     const ms = handler[field];
-    if (ms !== undefined) shown.set(column, { label, text: formatDuration(ms) });
+    if (ms !== undefined)
+      shown.set(column, { label, text: ms < UNLIMITED ? formatDuration(ms) : "unlimited" });
   }
   return shown;
 }

@@ -1,4 +1,4 @@
-import { formatDuration, shownBytes, type LimitInfo } from "@holdfast/protocol";
+import { formatDuration, shownBytes, UNLIMITED, type LimitInfo } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../command.ts";
 import { connectTo } from "../shared/connect-to.ts";
@@ -27,6 +27,7 @@ export const limits: Command = defineCommand({
 });
 
 function shownAmount(value: number, unit: LimitInfo["unit"]): string {
+  if (value === UNLIMITED) return "unlimited";
   if (unit === "bytes") return shownBytes(value);
   return unit === "ms" ? formatDuration(value) : String(value);
 }

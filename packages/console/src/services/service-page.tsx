@@ -4,6 +4,7 @@ import {
   formatDuration,
   shownDurations,
   shownLine,
+  UNLIMITED,
   type HandlerInfo,
   type ServiceInfo,
 } from "@holdfast/protocol";
@@ -184,7 +185,8 @@ function Handler({ service, handler }: HandlerProps): JSX.Element {
 
 function optionsOf(handler: HandlerInfo): readonly Fact[] {
   const { initialIntervalMs, factor, maxIntervalMs, maxAttempts, onMaxAttempts } = handler.retryPolicy;
-  const growth = factor === 1 ? "" : `, ×${factor} up to ${formatDuration(maxIntervalMs)}`;
+  const cap = maxIntervalMs < UNLIMITED ? ` up to ${formatDuration(maxIntervalMs)}` : "";
+  const growth = factor === 1 ? "" : `, ×${factor}${cap}`;
   const { on, batch } = handler;
   return [
     ["Events", on?.join(", ")],
@@ -192,9 +194,7 @@ function optionsOf(handler: HandlerInfo): readonly Fact[] {
     ["Retry interval", `${formatDuration(initialIntervalMs)}${growth}`],
     [
       "Retry limit",
-      Number.isFinite(maxAttempts)
-        ? `${onMaxAttempts} after ${counted(maxAttempts, "attempt")}`
-        : "unlimited",
+      maxAttempts < UNLIMITED ? `${onMaxAttempts} after ${counted(maxAttempts, "attempt")}` : "unlimited",
     ],
     ...[...shownDurations(handler).values()].map(({ label, text }): Fact => [label, text]),
   ];

@@ -4,6 +4,7 @@ import {
   type LimitRuleInfo,
   formatDuration,
   shownDurations,
+  UNLIMITED,
   type HandlerInfo,
   type ServiceInfo,
 } from "@holdfast/protocol";
@@ -71,11 +72,13 @@ function show(service: ServiceInfo, rules: readonly LimitRuleInfo[], ingressUrl:
 
 function handlerRow(handler: HandlerInfo): readonly Cell[] {
   const { initialIntervalMs, factor, maxIntervalMs, maxAttempts, onMaxAttempts } = handler.retryPolicy;
-  const growth = factor === 1 ? "" : ` ×${factor} up to ${formatDuration(maxIntervalMs)}`;
+  const cap = maxIntervalMs < UNLIMITED ? ` up to ${formatDuration(maxIntervalMs)}` : "";
+  const growth = factor === 1 ? "" : ` ×${factor}${cap}`;
+  const end = maxAttempts < UNLIMITED ? `${onMaxAttempts} after ${maxAttempts}` : "unlimited attempts";
   return [
     handler.public ? handler.name : { text: `${handler.name} (private)`, style: "dim" },
     handler.kind,
-    `${formatDuration(initialIntervalMs)}${growth}, ${onMaxAttempts} after ${maxAttempts}`,
+    `${formatDuration(initialIntervalMs)}${growth}, ${end}`,
     ...[...shownDurations(handler).values()].map(({ text }) => text),
   ];
 }

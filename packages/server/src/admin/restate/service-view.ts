@@ -3,6 +3,7 @@
 import type { HandlerSettings, ServiceRow, Tables } from "@holdfast/engine";
 import {
   formatDuration,
+  UNLIMITED,
   type HandlerKind,
   type HandlerManifest,
   type RetryPolicy,
@@ -158,7 +159,7 @@ function retryPolicy(policy: RetryPolicy): RestateRetryPolicy {
   return {
     initial_interval: shownDuration(policy.initialIntervalMs),
     exponentiation_factor: policy.factor,
-    ...(Number.isFinite(policy.maxAttempts) ? { max_attempts: policy.maxAttempts } : {}),
+    ...(policy.maxAttempts < UNLIMITED ? { max_attempts: policy.maxAttempts } : {}),
     max_interval: shownDuration(policy.maxIntervalMs),
     on_max_attempts: policy.onMaxAttempts === "pause" ? "Pause" : "Kill",
   };
