@@ -58,11 +58,6 @@ export class Commands {
     if (sleeping.status !== "ready") await new Environments(this.#core).wake(environmentId, { actor });
     const { deployment, plan } = await this.#live(environmentId);
     if (plan.image === undefined) requireHostAccess?.();
-    if (plan.image === undefined && process.platform === "win32")
-      throw new RefusedError(
-        "invalid",
-        'One-off commands are not available on Windows. Set "release" in slipway.json, or run Slipway in WSL.',
-      );
     const text = words.map(quotePosix).join(" ");
     await database.change(async (change) => {
       const target = await nameOfEnvironment(change, environmentId);

@@ -4,6 +4,8 @@ import type { Socket } from "node:net";
 import { constants } from "node:os";
 import { Readable } from "node:stream";
 
+import { TerminalError } from "@holdfast/sdk";
+
 import type { InstanceSpec, RunningCommand } from "../../model/interfaces/region.ts";
 import { returnPort, takeFreePort } from "../../network/free-port.ts";
 import { sendJson } from "../../processes/json-lines.ts";
@@ -33,6 +35,11 @@ export async function startCommand(
   { name, commandLine }: { readonly name: string; readonly commandLine: string },
   options: StartOptions,
 ): Promise<RunningCommand> {
+  if (process.platform === "win32")
+    throw new TerminalError(
+      'One-off commands are not available on Windows. Set "release" in slipway.json, or run Slipway in WSL.',
+      { code: "invalid", status: 400 },
+    );
   const port = await takeFreePort();
   try {
     const place = await enterFolder(spec, { name, commandLine, port, hasInput: true }, options);
