@@ -6,6 +6,7 @@ import { describe, it, type TestContext } from "node:test";
 import { temporaryDirectory } from "@holdfast/testkit";
 
 import { parseSettings } from "../model/app-settings.ts";
+import { isCmd } from "./host-shell.ts";
 import { explainMissingFiles } from "./missing-files.ts";
 import { planBuild } from "./plan.ts";
 
@@ -35,6 +36,7 @@ function plan(t: TestContext, files: Files, made: Files = {}, folder = "") {
   };
 }
 
+const GO_BUILD = isCmd ? "go build -o .slipway\\program.exe" : "go build -o .slipway/program";
 const SITE = "node .slipway/site-server.mts";
 
 describe("the build plan", () => {
@@ -53,7 +55,7 @@ describe("the build plan", () => {
     assert.equal(commands({ "yarn.lock": "# v1" }), "yarn@1, yarn install --frozen-lockfile, yarn run build");
     assert.equal(
       commands({ "package.json": { ...manifest, packageManager: "yarn@4.6.0+sha224.ab" } }),
-      "@yarnpkg/cli-dist@4.6.0, touch yarn.lock && yarn install --no-immutable, yarn run build",
+      `@yarnpkg/cli-dist@4.6.0, ${isCmd ? "type nul >" : "touch"} yarn.lock && yarn install --no-immutable, yarn run build`,
     );
   });
 
@@ -99,7 +101,7 @@ describe("the build plan", () => {
       "package.json": { scripts: { prestart: "migrate", start: "serve" } },
     });
     assert.deepEqual(steps, []);
-    assert.equal(start, "(migrate) || exit; serve");
+    assert.equal(start, isCmd ? "(migrate) && (serve)" : "(migrate) || exit; serve");
   });
 
   it("first builds the workspace packages that an application needs, in dependency order", (t) => {
@@ -147,7 +149,10 @@ describe("the build plan", () => {
     assert.equal(plan(t, vite, { "dist/index.html": "" }).start, `${SITE} dist`);
     assert.equal(plan(t, vite, { "dist/shop/browser/index.html": "" }).start, `${SITE} dist/shop/browser`);
     const named = { ...vite, "slipway.json": { static: "my site" } };
-    assert.equal(plan(t, named, { "my site/index.html": "" }).start, `${SITE} 'my site'`);
+    assert.equal(
+      plan(t, named, { "my site/index.html": "" }).start,
+      isCmd ? `${SITE} "my site"` : `${SITE} 'my site'`,
+    );
     assert.throws(() => plan(t, named), /"my site" has no index\.html\. Check the "static" setting/);
   });
 
@@ -197,9 +202,9 @@ describe("the build plan", () => {
   it("builds a Go program, including in a module with several programs", (t) => {
     const main = "// A shop.\npackage main\n";
     const module = { "go.mod": "module example.com/shop\n" };
-    assert.deepEqual(plan(t, { ...module, "main.go": main }).steps, ["go build -o .slipway/program ."]);
+    assert.deepEqual(plan(t, { ...module, "main.go": main }).steps, [`${GO_BUILD} .`]);
     const several = { ...module, "cmd/shop/main.go": main, "cmd/import/main.go": main };
-    assert.deepEqual(plan(t, several).steps, ["go build -o .slipway/program ./cmd/shop"]);
+    assert.deepEqual(plan(t, several).steps, [`${GO_BUILD} ./cmd/shop`]);
     const unclear = { ...module, "cmd/a/main.go": main, "cmd/b/main.go": main };
     assert.throws(() => plan(t, unclear), /several main packages \(a, b\)\. Choose one in slipway\.json/);
   });
@@ -210,11 +215,7 @@ describe("the build plan", () => {
       "go.mod": "module shop",
       "main.go": "package main",
     };
-    assert.deepEqual(plan(t, files).steps, [
-      "npm install",
-      "npm run build",
-      "go build -o .slipway/program .",
-    ]);
+    assert.deepEqual(plan(t, files).steps, ["npm install", "npm run build", `${GO_BUILD} .`]);
   });
 
   it("prefers slipway.json, then the Procfile", (t) => {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { it, type TestContext } from "node:test";
 
-import { temporaryDirectory } from "@holdfast/testkit";
+import { needsPosix, temporaryDirectory } from "@holdfast/testkit";
 
 import { RESOLUTIONS, TrafficHistory } from "./traffic-history.ts";
 
@@ -16,10 +16,10 @@ function sample(at: number, requests = 1) {
 }
 
 function open(t: TestContext) {
+  t.after(() => history.close()); // Registered first, because Windows cannot delete an open database.
   const path = join(temporaryDirectory(t), "traffic.db");
   const warnings: string[] = [];
   const history = new TrafficHistory(path, (message) => warnings.push(message));
-  t.after(() => history.close());
   return { path, warnings, history };
 }
 
@@ -69,17 +69,21 @@ it("the history is kept in memory if the file cannot be opened", (t) => {
   assert.match(warnings[0], /only until Slipway stops/);
 });
 
-it("a failed write loses only its own samples, even if the file cannot be opened again", (t) => {
-  const { path, history, warnings } = open(t);
-  history.add([sample(NOW)], NOW);
-  using other = new DatabaseSync(path);
-  other.exec("BEGIN IMMEDIATE");
-  history.add([sample(NOW, 10)], NOW);
-  other.exec("ROLLBACK");
-  // Opening the path now fails, as it does when the disk is full.
-  renameSync(path, `${path}.moved`);
-  mkdirSync(path);
-  history.add([sample(NOW, 2)], NOW);
-  assert.deepEqual(history.read("env_a", HOUR, 0, Infinity), [sample(NOW, 3)]);
-  assert.equal(warnings.length, 1);
-});
+it(
+  "a failed write loses only its own samples, even if the file cannot be opened again",
+  { skip: needsPosix("renaming an open database") },
+  (t) => {
+    const { path, history, warnings } = open(t);
+    history.add([sample(NOW)], NOW);
+    using other = new DatabaseSync(path);
+    other.exec("BEGIN IMMEDIATE");
+    history.add([sample(NOW, 10)], NOW);
+    other.exec("ROLLBACK");
+    // Opening the path now fails, as it does when the disk is full.
+    renameSync(path, `${path}.moved`);
+    mkdirSync(path);
+    history.add([sample(NOW, 2)], NOW);
+    assert.deepEqual(history.read("env_a", HOUR, 0, Infinity), [sample(NOW, 3)]);
+    assert.equal(warnings.length, 1);
+  },
+);

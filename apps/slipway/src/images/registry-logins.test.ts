@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { describe, it } from "node:test";
 
-import { makeCertificate, TemporaryDirectory } from "@holdfast/testkit";
+import { makeCertificate, needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
 import { baseLogins } from "../builders/dockerfile/base-logins.ts";
 import { pullSecretLogin, pullSecretWarnings } from "../model/registry-credentials.ts";
@@ -15,7 +15,7 @@ import { makeImage } from "../testing/made-images.ts";
 import { RegistryLogins } from "./registry-logins.ts";
 import { RemoteRepository } from "./remote-repository.ts";
 
-const UNIX = { skip: process.platform === "win32" };
+const UNIX = { skip: needsPosix("shell scripts and colons in file names") };
 const HELPER = `#!/bin/sh
 read server
 case $server in

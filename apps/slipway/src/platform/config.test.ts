@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
@@ -12,16 +12,17 @@ describe("the settings", () => {
     const environment = { SLIPWAY_DATA: "/data", SLIPWAY_EDGE_PORT: "81" };
     const config = readConfig({ edgePort: "82" }, environment, "/repo");
     assert.equal(config.edgePort, 82);
-    assert.equal(config.dataDirectory, "/data");
+    assert.equal(config.dataDirectory, resolve("/data"));
     assert.equal(config.controlPort, 7_070);
     assert.equal(readConfig({}, environment, "/repo").edgePort, 81);
   });
 
   it("resolve directories relative to the user's working directory", () => {
     const config = readConfig({ data: "mine" }, { INIT_CWD: "/home/kim" }, "/repo");
-    assert.equal(config.dataDirectory, "/home/kim/mine");
-    assert.equal(commandFlags(config), ' --data "/home/kim/mine"');
-    assert.equal(commandFlags({ dataDirectory: "/a/$(b)" }), " --data '/a/$(b)'");
+    assert.equal(config.dataDirectory, resolve("/home/kim/mine"));
+    assert.equal(commandFlags(config), ` --data "${resolve("/home/kim/mine")}"`);
+    if (process.platform !== "win32")
+      assert.equal(commandFlags({ dataDirectory: "/a/$(b)" }), " --data '/a/$(b)'");
     assert.equal(commandFlags(readConfig({}, {}, "/repo")), "");
   });
 

@@ -3,7 +3,7 @@ import { chmodSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, it } from "node:test";
 
-import { TemporaryDirectory } from "@holdfast/testkit";
+import { needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
 import { DataLockedError, lockData } from "./data-lock.ts";
 
@@ -29,7 +29,7 @@ describe("the lock on a data directory", () => {
 
   it(
     "restricts the permissions of a directory created for the configuration file, only once",
-    { skip: process.platform === "win32" },
+    { skip: needsPosix("file modes") },
     () => {
       writeFileSync(join(directory, "config.json"), "{}");
       for (const mode of [0o700, 0o755]) {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { dirname, join } from "node:path";
+import { delimiter, dirname, join } from "node:path";
 import { it } from "node:test";
 
 import { childEnvironment } from "./child-environment.ts";
@@ -15,7 +15,7 @@ it("applications inherit the shared variables and none of Slipway's own", () => 
     NODE_ENV: "test",
     SLIPWAY_DATA: "/data",
     PORT: "1",
-    PATH: "/repository/node_modules/.bin:/usr/bin",
+    PATH: ["/repository/node_modules/.bin", "/usr/bin"].join(delimiter),
   };
   const root = join("/data", "app");
   const place = { owner: "/data", root, directory: join(root, "apps", "web") };
@@ -28,7 +28,7 @@ it("applications inherit the shared variables and none of Slipway's own", () => 
     PORT: "4000",
     SLIPWAY_OWNER: "/data",
   });
-  assert.deepEqual(PATH.split(":"), [
+  assert.deepEqual(PATH.split(delimiter), [
     join(root, "apps", "web", "node_modules", ".bin"),
     join(root, "apps", "node_modules", ".bin"),
     join(root, "node_modules", ".bin"),

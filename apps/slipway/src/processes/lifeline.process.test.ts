@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { it } from "node:test";
 import { fileURLToPath } from "node:url";
 
-import { isRunning, TemporaryDirectory, until } from "@holdfast/testkit";
+import { isRunning, needsPosix, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { holdAgain, startHeld } from "./lifeline.ts";
 
@@ -20,6 +20,11 @@ async function pidFrom(holder: Socket | undefined): Promise<number> {
 
 function socketIn(folder: string): string {
   return readFileSync(join(folder, "line"), "utf8").split("\n")[0];
+}
+
+function assertSocketRemoved(folder: string): void {
+  // Windows uses named pipes, which have no directory.
+  if (process.platform !== "win32") assert.equal(existsSync(dirname(socketIn(folder))), false);
 }
 
 function start(folder: string, lingerMs?: number): Promise<Socket> {
@@ -43,10 +48,10 @@ it("a held process survives a change of holder", async () => {
   assert.equal(await pidFrom(second), pid);
   process.kill(pid, "SIGKILL");
   await until(async () => (await holdAgain(join(folder.path, "line"))) === undefined);
-  assert.equal(existsSync(dirname(socketIn(folder.path))), false);
+  assertSocketRemoved(folder.path);
 });
 
-it("the successor of a killed process removes its socket", async () => {
+it("the successor of a killed process removes its socket", { skip: needsPosix("socket files") }, async () => {
   using folder = new TemporaryDirectory();
   const killed = await start(folder.path);
   process.kill(await pidFrom(killed), "SIGKILL");
@@ -73,7 +78,7 @@ it("a process without a holder exits on its own and removes its socket", async (
   holder.destroy();
   await until(() => !isRunning(pid));
   assert.equal(readFileSync(join(folder.path, "note"), "utf8"), "abandoned");
-  assert.equal(existsSync(dirname(socketIn(folder.path))), false);
+  assertSocketRemoved(folder.path);
 });
 
 it("a program that cannot start is an error, and a damaged file means no process", async () => {
@@ -90,7 +95,9 @@ for (const [what, change] of Object.entries({
   moved: (data) => renameSync(data, `${data}.moved`),
   "replaced by a copy": (data) => {
     rmSync(data, { recursive: true });
-    cpSync(`${data}.copy`, data, { recursive: true });
+    // A new copy could reuse the deleted file's inode number. NTFS prevents that, but Wine does not.
+    if (process.platform === "win32") renameSync(`${data}.copy`, data);
+    else cpSync(`${data}.copy`, data, { recursive: true });
   },
 })) {
   it(`a process with unlimited linger time exits when its directory is ${what}, and no copy can adopt it`, async () => {
@@ -109,18 +116,22 @@ for (const [what, change] of Object.entries({
   });
 }
 
-it("a process is found after the temporary directory was cleared, even with a file from an earlier version", async () => {
-  using folder = new TemporaryDirectory();
-  const first = await start(folder.path);
-  const pid = await pidFrom(first);
-  const socket = socketIn(folder.path);
-  rmSync(dirname(socket), { recursive: true });
-  first.destroy();
-  await until(() => existsSync(socket));
-  writeFileSync(join(folder.path, "line"), socket);
-  const second = await holdAgain(join(folder.path, "line"));
-  assert.equal(await pidFrom(second), pid);
-  second.destroy();
-  rmSync(join(folder.path, "line"));
-  await until(() => !isRunning(pid));
-});
+it(
+  "a process is found after the temporary directory was cleared, even with a file from an earlier version",
+  { skip: needsPosix("socket files") },
+  async () => {
+    using folder = new TemporaryDirectory();
+    const first = await start(folder.path);
+    const pid = await pidFrom(first);
+    const socket = socketIn(folder.path);
+    rmSync(dirname(socket), { recursive: true });
+    first.destroy();
+    await until(() => existsSync(socket));
+    writeFileSync(join(folder.path, "line"), socket);
+    const second = await holdAgain(join(folder.path, "line"));
+    assert.equal(await pidFrom(second), pid);
+    second.destroy();
+    rmSync(join(folder.path, "line"));
+    await until(() => !isRunning(pid));
+  },
+);

@@ -6,7 +6,7 @@ import { request as httpRequest, type IncomingMessage, type ServerResponse } fro
 import { connect, type Socket } from "node:net";
 import { afterEach, beforeEach, describe, it } from "node:test";
 
-import { until } from "@holdfast/testkit";
+import { needsLinux, until } from "@holdfast/testkit";
 
 import { fetchPage } from "../testing/slipway-process.ts";
 import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
@@ -267,14 +267,18 @@ describe("the edge proxy with unusual clients", () => {
       assert.match(await harness.talk(`${head}\r\n\r\nboat`), /^HTTP\/1\.1 200 [^]*\/order\?a got boat/);
     });
 
-    it("receives the response of an instance that declines the rest of the upload", async () => {
-      const port = await harness.serve((_, response) =>
-        response.writeHead(413, { Connection: "close" }).end("too large"),
-      );
-      harness.fra.serve("shop-1", port);
-      const body = "x".repeat(5_000_000);
-      const head = `PUT / HTTP/1.1\r\nHost: ${HOST}\r\nConnection: close\r\nContent-Length: ${body.length}`;
-      assert.match(await harness.talk(`${head}\r\n\r\n${body}`), /^HTTP\/1\.1 413 [^]*too large/);
-    });
+    it(
+      "receives the response of an instance that declines the rest of the upload",
+      { skip: needsLinux("reading a response after the connection is reset") },
+      async () => {
+        const port = await harness.serve((_, response) =>
+          response.writeHead(413, { Connection: "close" }).end("too large"),
+        );
+        harness.fra.serve("shop-1", port);
+        const body = "x".repeat(5_000_000);
+        const head = `PUT / HTTP/1.1\r\nHost: ${HOST}\r\nConnection: close\r\nContent-Length: ${body.length}`;
+        assert.match(await harness.talk(`${head}\r\n\r\n${body}`), /^HTTP\/1\.1 413 [^]*too large/);
+      },
+    );
   });
 });

@@ -15,7 +15,7 @@ import { beforeEach, describe, it } from "node:test";
 import { gunzipSync } from "node:zlib";
 
 import { TerminalError } from "@holdfast/sdk";
-import { TemporaryDirectory } from "@holdfast/testkit";
+import { needsLinux, needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
 import { DirectoryStore } from "./directory-store.ts";
 import { header } from "./tar-header.ts";
@@ -61,31 +61,39 @@ describe("the tree store", () => {
     assert.deepEqual(trees(), []);
   });
 
-  it("preserves file and directory permissions, and keeps the stored data private", async () => {
-    const source = tree("source", { ".env": "KEY=1", "keys/a": "a", "shared.txt": "" });
-    chmodSync(join(source, ".env"), 0o600);
-    chmodSync(join(source, "keys"), 0o700);
-    chmodSync(join(source, "shared.txt"), 0o664);
-    const { digest } = await store.put(source, "shop-1", ALL);
-    await store.unpack(digest, join(root, "out"));
-    const mode = (path: string): string => (statSync(join(root, path)).mode & 0o777).toString(8);
-    assert.deepEqual(
-      ["out/.env", "out/keys", "out/shared.txt", "store", `store/trees/${trees()[0]}`].map(mode),
-      ["600", "700", "664", "700", "600"],
-    );
-  });
+  it(
+    "preserves file and directory permissions, and keeps the stored data private",
+    { skip: needsPosix("file modes") },
+    async () => {
+      const source = tree("source", { ".env": "KEY=1", "keys/a": "a", "shared.txt": "" });
+      chmodSync(join(source, ".env"), 0o600);
+      chmodSync(join(source, "keys"), 0o700);
+      chmodSync(join(source, "shared.txt"), 0o664);
+      const { digest } = await store.put(source, "shop-1", ALL);
+      await store.unpack(digest, join(root, "out"));
+      const mode = (path: string): string => (statSync(join(root, path)).mode & 0o777).toString(8);
+      assert.deepEqual(
+        ["out/.env", "out/keys", "out/shared.txt", "store", `store/trees/${trees()[0]}`].map(mode),
+        ["600", "700", "664", "700", "600"],
+      );
+    },
+  );
 
-  it("preserves a directory's sticky bit, but drops setuid and setgid bits", async () => {
-    const source = tree("source", { "group/a": "", "tmp/a": "", "plain/a": "", program: "" });
-    const modes = { group: 0o2775, tmp: 0o1777, plain: 0o755, program: 0o6755 };
-    for (const [name, mode] of Object.entries(modes)) chmodSync(join(source, name), mode);
-    const { digest } = await store.put(source, "shop-1", ALL);
-    await store.unpack(digest, join(root, "out"));
-    assert.deepEqual(
-      Object.keys(modes).map((name) => (statSync(join(root, "out", name)).mode & 0o7777).toString(8)),
-      ["775", "1777", "755", "755"],
-    );
-  });
+  it(
+    "preserves a directory's sticky bit, but drops setuid and setgid bits",
+    { skip: needsPosix("file modes") },
+    async () => {
+      const source = tree("source", { "group/a": "", "tmp/a": "", "plain/a": "", program: "" });
+      const modes = { group: 0o2775, tmp: 0o1777, plain: 0o755, program: 0o6755 };
+      for (const [name, mode] of Object.entries(modes)) chmodSync(join(source, name), mode);
+      const { digest } = await store.put(source, "shop-1", ALL);
+      await store.unpack(digest, join(root, "out"));
+      assert.deepEqual(
+        Object.keys(modes).map((name) => (statSync(join(root, "out", name)).mode & 0o7777).toString(8)),
+        ["775", "1777", "755", "755"],
+      );
+    },
+  );
 
   it("preserves unusual names, and rejects a file name that is not valid UTF-8, naming the file", async (t) => {
     if (process.platform !== "linux") {
@@ -103,35 +111,46 @@ describe("the tree store", () => {
     await assert.rejects(store.put(source, "shop-1", ALL), /"caf\uFFFD\.txt" in sub is not valid UTF-8/);
   });
 
-  it("preserves links within the tree, and rejects links that point outside it, naming them", async () => {
-    const source = tree("source", { "a.txt": "a", "b/c.txt": "c" });
-    symlinkSync(join(source, "a.txt"), join(source, "b", "absolute"));
-    const { digest } = await store.put(source, "shop-1", ALL);
-    await store.unpack(digest, join(root, "out"));
-    assert.equal(readlinkSync(join(root, "out", "b", "absolute")), join("..", "a.txt"));
+  it(
+    "preserves links within the tree, and rejects links that point outside it, naming them",
+    { skip: needsPosix("symbolic links") },
+    async () => {
+      const source = tree("source", { "a.txt": "a", "b/c.txt": "c" });
+      symlinkSync(join(source, "a.txt"), join(source, "b", "absolute"));
+      const { digest } = await store.put(source, "shop-1", ALL);
+      await store.unpack(digest, join(root, "out"));
+      assert.equal(readlinkSync(join(root, "out", "b", "absolute")), join("..", "a.txt"));
 
-    symlinkSync("../../common", join(source, "b", "shared"));
-    await assert.rejects(store.put(source, "shop-1", ALL), (error) => {
-      assert.match(String(error), /The link b\/shared points outside the application, to \.\.\/\.\.\/common/);
-      return error instanceof TerminalError;
-    });
-    await store.put(source, "shop-1", ALL, { linksOut: "keep" });
-  });
+      symlinkSync("../../common", join(source, "b", "shared"));
+      await assert.rejects(store.put(source, "shop-1", ALL), (error) => {
+        assert.match(
+          String(error),
+          /The link b\/shared points outside the application, to \.\.\/\.\.\/common/,
+        );
+        return error instanceof TerminalError;
+      });
+      await store.put(source, "shop-1", ALL, { linksOut: "keep" });
+    },
+  );
 
-  it("reads the trees of the first released format", async () => {
-    const { hex, gzip } = FIRST_FORMAT;
-    writeFileSync(join(root, "store", "trees", `${hex}.tar`), gunzipSync(Buffer.from(gzip, "base64")));
-    await store.unpack(`sha256:${hex}`, join(root, "out"));
-    assert.equal(readFileSync(join(root, "out", "link"), "utf8"), "hello\n");
-    assert.equal(statSync(join(root, "out", "run.sh")).mode & 0o777, 0o755);
-    const long = "d".repeat(60);
-    assert.equal(readFileSync(join(root, "out", long, `${long}.txt`), "utf8"), "x\n");
-    assert.deepEqual(readdirSync(join(root, "out", "empty")), []);
-  });
+  it(
+    "reads the trees of the first released format",
+    { skip: needsPosix("file modes and symbolic links") },
+    async () => {
+      const { hex, gzip } = FIRST_FORMAT;
+      writeFileSync(join(root, "store", "trees", `${hex}.tar`), gunzipSync(Buffer.from(gzip, "base64")));
+      await store.unpack(`sha256:${hex}`, join(root, "out"));
+      assert.equal(readFileSync(join(root, "out", "link"), "utf8"), "hello\n");
+      assert.equal(statSync(join(root, "out", "run.sh")).mode & 0o777, 0o755);
+      const long = "d".repeat(60);
+      assert.equal(readFileSync(join(root, "out", long, `${long}.txt`), "utf8"), "x\n");
+      assert.deepEqual(readdirSync(join(root, "out", "empty")), []);
+    },
+  );
 
   it(
     "writes the same archive as the previous release, and reads it",
-    { skip: process.platform !== "linux" },
+    { skip: needsLinux("exact file names and modes") },
     async () => {
       const files = {
         "empty.txt": "",

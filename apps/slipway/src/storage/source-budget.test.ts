@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { describe, it } from "node:test";
 
-import { TemporaryDirectory } from "@holdfast/testkit";
+import { needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
 import { Repositories } from "../sources/repositories.ts";
 import { runGit } from "../sources/run-git.ts";
@@ -13,7 +14,8 @@ import { SOURCE_ENTRIES_MAX, SourceBudget } from "./source-budget.ts";
 import { header, type Header } from "./tar-header.ts";
 import { TREE_BYTES_MAX } from "./tar-writer.ts";
 
-const UNIX = { skip: process.platform === "win32" };
+const GIT = { skip: spawnSync("git", ["--version"]).error !== undefined && "needs Git" };
+const UNIX = { skip: needsPosix("symbolic links") };
 
 function unpack(entries: readonly Partial<Header>[], entriesUsed = 0) {
   const folder = new TemporaryDirectory().path;
@@ -68,7 +70,7 @@ it("rejects a link that leaves the source through another link", UNIX, async () 
   );
 });
 
-it("rejects a small Git commit that expands beyond the limit, before the checkout", async () => {
+it("rejects a small Git commit that expands beyond the limit, before the checkout", GIT, async () => {
   const root = new TemporaryDirectory().path;
   const repositories = new Repositories(root);
   await repositories.open("shop");

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { symlinkSync } from "node:fs";
 import { describe, it } from "node:test";
 
-import { TemporaryDirectory } from "@holdfast/testkit";
+import { needsLinux, TemporaryDirectory } from "@holdfast/testkit";
 
 import { readContent, tarEntries } from "./tar-entries.ts";
 import { BLOCK_BYTES, header, padding } from "./tar-header.ts";
@@ -92,7 +92,7 @@ describe("the entries of a tar archive", () => {
     assert.equal(await closed.promise, true);
   });
 
-  it("keep their long names in every GNU tar format", { skip: process.platform !== "linux" }, async () => {
+  it("keep their long names in every GNU tar format", { skip: needsLinux("GNU tar") }, async () => {
     const path = `${"d".repeat(90)}/${"é".repeat(20)}`;
     const folder = writeTree(new TemporaryDirectory().path, { [path]: "text" });
     symlinkSync(path, `${folder}/link`);

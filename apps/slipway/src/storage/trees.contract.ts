@@ -14,7 +14,7 @@ import {
 import { join } from "node:path";
 import { describe, it } from "node:test";
 
-import { TemporaryDirectory } from "@holdfast/testkit";
+import { needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
 import type { TreeStore } from "../model/interfaces/tree-store.ts";
 
@@ -49,26 +49,35 @@ export function testTrees(name: string, open: Open): void {
 }
 
 function testContents(open: Open): void {
-  it("round-trips contents, links, permissions, empty folders and long names", async () => {
-    const { store, root, tree } = await harnessOf(open);
-    const long = `${"deep/".repeat(40)}${"ä".repeat(80)}.txt`;
-    const source = tree("source", { "a.txt": "a", "b/c.txt": "c".repeat(1_000), [long]: "long", empty: "" });
-    mkdirSync(join(source, "nothing"));
-    writeFileSync(join(source, "run.sh"), "#!/bin/sh\n");
-    chmodSync(join(source, "run.sh"), 0o755);
-    symlinkSync("a.txt", join(source, "link"));
+  it(
+    "round-trips contents, links, permissions, empty folders and long names",
+    { skip: needsPosix("file modes and symbolic links") },
+    async () => {
+      const { store, root, tree } = await harnessOf(open);
+      const long = `${"deep/".repeat(40)}${"ä".repeat(80)}.txt`;
+      const source = tree("source", {
+        "a.txt": "a",
+        "b/c.txt": "c".repeat(1_000),
+        [long]: "long",
+        empty: "",
+      });
+      mkdirSync(join(source, "nothing"));
+      writeFileSync(join(source, "run.sh"), "#!/bin/sh\n");
+      chmodSync(join(source, "run.sh"), 0o755);
+      symlinkSync("a.txt", join(source, "link"));
 
-    const { digest, files } = await store.put(source, "shop-1", ALL);
-    assert.equal(files, 5);
-    await store.unpack(digest, join(root, "out"));
-    assert.equal(readFileSync(join(root, "out", "b/c.txt"), "utf8").length, 1_000);
-    assert.equal(readFileSync(join(root, "out", long), "utf8"), "long");
-    assert.equal(readFileSync(join(root, "out", "empty"), "utf8"), "");
-    assert.equal(readlinkSync(join(root, "out", "link")), "a.txt");
-    assert.ok((statSync(join(root, "out", "run.sh")).mode & 0o111) !== 0);
-    assert.ok(statSync(join(root, "out", "nothing")).isDirectory());
-    assert.equal((await store.put(join(root, "out"), "shop-2", ALL)).digest, digest);
-  });
+      const { digest, files } = await store.put(source, "shop-1", ALL);
+      assert.equal(files, 5);
+      await store.unpack(digest, join(root, "out"));
+      assert.equal(readFileSync(join(root, "out", "b/c.txt"), "utf8").length, 1_000);
+      assert.equal(readFileSync(join(root, "out", long), "utf8"), "long");
+      assert.equal(readFileSync(join(root, "out", "empty"), "utf8"), "");
+      assert.equal(readlinkSync(join(root, "out", "link")), "a.txt");
+      assert.ok((statSync(join(root, "out", "run.sh")).mode & 0o111) !== 0);
+      assert.ok(statSync(join(root, "out", "nothing")).isDirectory());
+      assert.equal((await store.put(join(root, "out"), "shop-2", ALL)).digest, digest);
+    },
+  );
 
   it("gives identical files the same digest, regardless of their modification times", async () => {
     const { store, tree } = await harnessOf(open);

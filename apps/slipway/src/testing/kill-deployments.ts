@@ -139,6 +139,7 @@ async function assertLive(
   const switches = apps[0].history.map(({ to }) => to);
   assert.deepEqual(switches, [...earlier, deployment], "the host name was switched once for each deployment");
 
+  if (process.platform === "win32") return; // Windows has no SIGTERM.
   assert.equal(await slipway.terminate(), 0);
   await untilNothingRuns(data);
 }

@@ -11,6 +11,7 @@ import { fileURLToPath } from "node:url";
 import { until, TemporaryDirectory, Child } from "@holdfast/testkit";
 
 import { readRunFacts } from "../platform/data-lock.ts";
+import { endLeftRunning } from "../platform/left-running.ts";
 import { findAllWithin } from "../processes/leftovers.ts";
 import { endAll } from "./end-all.ts";
 
@@ -75,7 +76,8 @@ export class TestData implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const slipway of this.#started) await slipway.kill();
-    endAll(this.directory);
+    if (process.platform === "linux") endAll(this.directory);
+    else await endLeftRunning(this.directory);
   }
 }
 

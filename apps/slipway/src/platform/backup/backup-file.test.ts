@@ -7,7 +7,7 @@ import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { describe, it } from "node:test";
 
-import { TemporaryDirectory } from "@holdfast/testkit";
+import { needsLinux, TemporaryDirectory } from "@holdfast/testkit";
 
 import { header } from "../../storage/tar-header.ts";
 import { snapshotFiles } from "./application-files.ts";
@@ -58,7 +58,7 @@ function write(root, files) {
   }
 }
 
-describe("a backup file", { skip: process.platform !== "linux" }, () => {
+describe("a backup file", { skip: needsLinux("GNU tar and names that are not UTF-8") }, () => {
   it("preserves names, modes, times, links, empty directories and large files, and is readable by tar", async () => {
     const { path: root } = new TemporaryDirectory();
     const long = `${"ü".repeat(90)}/${"x".repeat(200)}`;

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { describe, it } from "node:test";
 
-import { Child, TemporaryDirectory, until } from "@holdfast/testkit";
+import { Child, needsLinux, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { copyDatabase } from "./sqlite-copy.ts";
 
@@ -22,7 +22,7 @@ function startWriter(file, pragma) {
   return new Child({ command: process.execPath, args: ["-e", WRITER, file, pragma] });
 }
 
-describe("the copy of a database that is being written", { skip: process.platform !== "linux" }, () => {
+describe("the copy of a database that is being written", { skip: needsLinux("/proc") }, () => {
   for (const pragma of ["journal_mode = WAL", "journal_mode = DELETE", "locking_mode = EXCLUSIVE"]) {
     it(`is consistent and causes no writer to fail, with ${pragma}`, async () => {
       const folder = new TemporaryDirectory();

@@ -6,7 +6,7 @@ import { unpackGolden } from "./testing/golden.ts";
 
 test("serves the applications of an earlier Slipway version and finishes its in-flight deployments", async () => {
   await using data = new TestData();
-  unpackGolden(data.directory);
+  await unpackGolden(data.directory);
   const slipway = data.start();
   const [, text] = await slipway.says(/traffic on port (\d+)/);
   const port = Number(text);

@@ -30,7 +30,7 @@ class OldData implements AsyncDisposable {
   }
 
   static async open(directory: string, change: (directory: string) => void = () => undefined) {
-    unpackGolden(directory);
+    await unpackGolden(directory);
     change(directory);
     const database = await Database.open(sqliteDialect(join(directory, "slipway.db")));
     return new OldData(directory, database, await DirectoryStore.open(join(directory, "store")));

@@ -105,7 +105,8 @@ describe("certificates", () => {
     assert.deepEqual(harness.orders, ["shop.example", "www.shop.example"]);
     assert.deepEqual(hosts(), ["shop.example", "www.shop.example"]);
     const own = join(harness.folder.path, "own");
-    for (const name of readdirSync(own)) assert.equal(statSync(join(own, name)).mode & 0o077, 0, name);
+    if (process.platform !== "win32")
+      for (const name of readdirSync(own)) assert.equal(statSync(join(own, name)).mode & 0o077, 0, name);
 
     await harness.open(["shop.example"]);
     await harness.after(59 * DAY_MS);

@@ -7,7 +7,7 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 
-import { TemporaryDirectory } from "@holdfast/testkit";
+import { needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
 import { ContainerEngine } from "./container-engine.ts";
 import { healthcheckWarning } from "./container-healthcheck.ts";
@@ -37,7 +37,7 @@ async function open(t, answers, pullOf = async (reference) => ({ reference })) {
   };
 }
 
-describe("containers", { skip: process.platform === "win32" }, () => {
+describe("containers", { skip: needsPosix("Unix sockets") }, () => {
   it("find the gateway of a freshly installed Docker, and pass it their grace period", async (t) => {
     const Config = [{ Subnet: "fd00::/80", Gateway: "fd00::1" }, { Subnet: "172.17.0.0/16" }];
     const { root, containers } = await open(t, { ...HAS_IT, "/networks/bridge": { IPAM: { Config } } });

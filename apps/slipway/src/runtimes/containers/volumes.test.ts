@@ -11,7 +11,7 @@ import {
 import { dirname, join } from "node:path";
 import { describe, it } from "node:test";
 
-import { TemporaryDirectory } from "@holdfast/testkit";
+import { needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
 import { snapshotFiles } from "../../platform/backup/application-files.ts";
 import { EnvironmentFiles } from "../local/environment-files.ts";
@@ -50,7 +50,7 @@ function open(stored = {}, withoutBackup = (move) => move()) {
   };
 }
 
-describe("volumes", { skip: process.platform === "win32" }, () => {
+describe("volumes", { skip: needsPosix("file owners and modes") }, () => {
   it("contain nothing from an interrupted copy of the image's files", async () => {
     const { mount } = open();
     const interrupted = async (_, target) => {

@@ -6,7 +6,7 @@ import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
 import { describe, it } from "node:test";
 
-import { makeCertificate, TemporaryDirectory } from "@holdfast/testkit";
+import { makeCertificate, needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
 import { AccessSource } from "./access.ts";
 import { ClusterApi } from "./cluster-api.ts";
@@ -81,7 +81,7 @@ users:
 
   it(
     "reruns its plugin only when the credentials expire or are rejected",
-    { skip: process.platform === "win32" },
+    { skip: needsPosix("shell scripts") },
     async (t) => {
       t.mock.timers.enable({ apis: ["Date"], now: Date.parse("2030-01-01T00:00:00Z") });
       const { source, write, folder } = sourceOf(

@@ -2,12 +2,14 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { describe, it } from "node:test";
 
+import { needsPosix } from "@holdfast/testkit";
+
 import { AccessSource } from "./access.ts";
 import { ClusterApi } from "./cluster-api.ts";
 import { selectContext } from "./kubeconfig.ts";
 import { KUBECONFIG_CASES, prepareCase } from "./testing/kubeconfig-cases.ts";
 
-describe("Slipway uses a kubeconfig with", { skip: process.platform === "win32" }, () => {
+describe("Slipway uses a kubeconfig with", { skip: needsPosix("shell scripts") }, () => {
   for (const [name, given] of Object.entries(KUBECONFIG_CASES))
     it(name, async (t) => {
       const { kubeconfig, environment, expected } = await prepareCase(t, given);

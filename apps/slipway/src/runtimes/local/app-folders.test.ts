@@ -13,7 +13,7 @@ import {
 import { dirname, join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 
-import { temporaryDirectory } from "@holdfast/testkit";
+import { needsLinux, needsPosix, temporaryDirectory } from "@holdfast/testkit";
 
 import type { TreeStore } from "../../model/interfaces/tree-store.ts";
 import { AppFolders } from "./app-folders.ts";
@@ -228,16 +228,20 @@ describe("files that an application creates in its working directory", () => {
     assert.equal(has("v3", "notes.db"), `${SQLITE}of customers`);
   });
 
-  it("do not block the next version when one has a name that is not valid UTF-8", async (t) => {
-    const { start, stop, app, has, directory } = open(t);
-    await start("v1");
-    write(app("v1"), { "notes.db": "customers" });
-    writeFileSync(Buffer.concat([Buffer.from(`${app("v1")}/caf`), Buffer.from([0xe9])]), "x");
-    await stop("v1");
-    await start("v2");
-    assert.equal(has("v2", "notes.db"), "customers");
-    assert.equal(readdirSync(join(directory, "files/shop/aside")).length, 1);
-  });
+  it(
+    "do not block the next version when one has a name that is not valid UTF-8",
+    { skip: needsLinux("names that are not UTF-8") },
+    async (t) => {
+      const { start, stop, app, has, directory } = open(t);
+      await start("v1");
+      write(app("v1"), { "notes.db": "customers" });
+      writeFileSync(Buffer.concat([Buffer.from(`${app("v1")}/caf`), Buffer.from([0xe9])]), "x");
+      await stop("v1");
+      await start("v2");
+      assert.equal(has("v2", "notes.db"), "customers");
+      assert.equal(readdirSync(join(directory, "files/shop/aside")).length, 1);
+    },
+  );
 
   it("include a database from the source once the application has modified it, but no other source file", async (t) => {
     const first = { ...SOURCE, "shop.db": `${SQLITE}empty`, "config.json": "1" };
@@ -423,22 +427,26 @@ describe("a crash while files are moving", () => {
 });
 
 describe("the files of an environment", () => {
-  it("have a size, are private, and are deleted only with the environment", async (t) => {
-    const { start, stop, app, folders, directory } = open(t);
-    const { data = "" } = await start("v1");
-    write(data, { "big.bin": "12345" });
-    write(app("v1"), { "notes.db": "123" });
-    symlinkSync("nowhere", join(app("v1"), "link"));
-    const size = await folders.sizeOf("shop");
-    assert.ok(size >= 8, String(size));
-    for (const folder of ["apps", "files"]) assert.equal(statSync(join(directory, folder)).mode & 0o077, 0);
-    await stop("v1");
-    assert.equal(await folders.sizeOf("shop"), size, "wherever they are");
-    await folders.deleteFiles("shop");
-    assert.equal(await folders.sizeOf("shop"), 0);
-    await start("v2");
-    assert.equal(existsSync(join(app("v2"), "notes.db")), false);
-  });
+  it(
+    "have a size, are private, and are deleted only with the environment",
+    { skip: needsPosix("file modes and symbolic links") },
+    async (t) => {
+      const { start, stop, app, folders, directory } = open(t);
+      const { data = "" } = await start("v1");
+      write(data, { "big.bin": "12345" });
+      write(app("v1"), { "notes.db": "123" });
+      symlinkSync("nowhere", join(app("v1"), "link"));
+      const size = await folders.sizeOf("shop");
+      assert.ok(size >= 8, String(size));
+      for (const folder of ["apps", "files"]) assert.equal(statSync(join(directory, folder)).mode & 0o077, 0);
+      await stop("v1");
+      assert.equal(await folders.sizeOf("shop"), size, "wherever they are");
+      await folders.deleteFiles("shop");
+      assert.equal(await folders.sizeOf("shop"), 0);
+      await start("v2");
+      assert.equal(existsSync(join(app("v2"), "notes.db")), false);
+    },
+  );
 });
 
 it("reports restored files before the live version's directory is unpacked", async (t) => {

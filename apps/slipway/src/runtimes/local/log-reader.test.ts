@@ -3,7 +3,7 @@ import { appendFileSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { it, type TestContext } from "node:test";
 
-import { temporaryDirectory } from "@holdfast/testkit";
+import { needsLinux, temporaryDirectory } from "@holdfast/testkit";
 
 import { LimitedLog } from "../../processes/limited-log.ts";
 import { type LogLine, type LogPosition, readAfter, readLog } from "./log-reader.ts";
@@ -43,15 +43,11 @@ it("a log continues in a new directory after its directory is deleted", (t) => {
   assert.deepEqual(numbers(readLog(path, 1).lines), [59]);
 });
 
-it(
-  "a full disk loses lines but causes no error for the program",
-  { skip: process.platform !== "linux" },
-  () => {
-    const log = new LimitedLog("/dev/full");
-    log.write(encode("lost\n"));
-    log.close();
-  },
-);
+it("a full disk loses lines but causes no error for the program", { skip: needsLinux("/dev/full") }, () => {
+  const log = new LimitedLog("/dev/full");
+  log.write(encode("lost\n"));
+  log.close();
+});
 
 it("paging goes back to the oldest line, including the rotated file", (t) => {
   const { path, print } = open(t);

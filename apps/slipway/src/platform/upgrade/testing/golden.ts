@@ -1,9 +1,11 @@
-import { execFileSync } from "node:child_process";
-import { fileURLToPath } from "node:url";
+import { createReadStream } from "node:fs";
+import { createGunzip } from "node:zlib";
 
-const GOLDEN = fileURLToPath(new URL("golden.tar.gz", import.meta.url));
+import { unpackTree } from "../../../storage/tar-reader.ts";
+
+const GOLDEN = new URL("golden.tar.gz", import.meta.url);
 
 /** Fills a data directory with data written by Slipway at commit 8fc2ad8. See `make-golden.ts`. */
-export function unpackGolden(directory: string): void {
-  execFileSync("tar", ["-xzf", GOLDEN, "-C", directory]);
+export function unpackGolden(directory: string): Promise<void> {
+  return unpackTree(createReadStream(GOLDEN).pipe(createGunzip()), directory);
 }
