@@ -86,3 +86,19 @@ it("rejects a small Git commit that expands beyond the limit, before the checkou
   await assert.rejects(repositories.checkOut("shop", entry.slice(-40), folder), { code: "upload_too_large" });
   assert.equal(existsSync(join(folder, "0")), false);
 });
+
+it("rejects a name that collides with an earlier one", async () => {
+  await assert.rejects(
+    unpack([{ path: "a" }, { path: "a" }]).done,
+    /"a" twice, or another name that differs only in case/,
+  );
+});
+
+it(
+  "rejects names that Windows cannot store",
+  { skip: process.platform !== "win32" && "needs Windows" },
+  async () => {
+    for (const path of ["12:00.txt", "what?", "..\\outside"])
+      await assert.rejects(unpack([{ path }]).done, /not a valid file name on Windows/);
+  },
+);
