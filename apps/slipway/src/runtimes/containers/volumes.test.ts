@@ -98,7 +98,7 @@ describe("volumes", { skip: needsPosix("file owners and modes") }, () => {
   it("take their files from a parent volume, and keep them for a rollback", async () => {
     const { mount, warnings } = open({ "volumes/%2Fshop/data/orders": "7", "volumes/%2Fshop/notes": "" });
     assert.equal(await warnings("/shop", "/shop/data"), "");
-    assert.match(await warnings("/shop/data"), /in the volume \/shop\. They remain in \S+%2Fshop /);
+    assert.match(await warnings("/shop/data"), /in the volume \/shop\. They remain in .+%2Fshop /);
     for (const declared of [["/shop/data"], ["/shop"]])
       assert.equal(readFileSync(join((await mount(declared))["/shop/data"], "orders"), "utf8"), "7");
   });
@@ -122,8 +122,8 @@ describe("volumes", { skip: needsPosix("file owners and modes") }, () => {
       "volumes/%2Fshop%2Fdata/orders": "old",
     });
     assert.equal((await mount(["/shop"]))["/shop/data"], undefined);
-    assert.match(await warnings("/shop"), /remain in \S+%2Fshop%2Fdata /);
-    assert.match(await warnings("/shop", "/shop/data"), /remain in \S+%2Fshop\/data /);
+    assert.match(await warnings("/shop"), /remain in .+%2Fshop%2Fdata /);
+    assert.match(await warnings("/shop", "/shop/data"), /remain in .+%2Fshop\/data /);
   });
 
   it("warn about exactly the files that the image has changed, even after VOLUME has moved", async () => {

@@ -89,7 +89,7 @@ users:
       );
       write(
         "plugin",
-        `#!/bin/sh\necho >> ${folder}/asked\necho '{"status":{"token":"'$1$B'","expirationTimestamp":"2030-01-01T01:00:00Z"}}'`,
+        `#!/bin/sh\necho >> "${folder}/asked"\necho '{"status":{"token":"'$1$B'","expirationTimestamp":"2030-01-01T01:00:00Z"}}'`,
       );
       const askedAfter = async (ms) => {
         t.mock.timers.tick(ms);
@@ -107,10 +107,13 @@ users:
 
   it("is rejected with a suggested fix, without quoting its content", async () => {
     for (const [{ source }, message] of [
-      [sourceOf("{ token: hunter2 }", ""), /"context" must be one of the contexts in \S+: one, two, three$/],
-      [sourceOf("{ token: hunter2"), /^\S+ is not a valid kubeconfig with clusters and contexts$/],
+      [sourceOf("{ token: hunter2 }", ""), /"context" must be one of the contexts in .+: one, two, three$/],
+      [sourceOf("{ token: hunter2"), /^.+kubeconfig is not a valid kubeconfig with clusters and contexts$/],
       [sourceOf("{ auth-provider: { name: oidc } }"), /does not support "auth-provider"/],
-      [sourceOf("{ client-key: hunter2 }"), /^the "client-key" file in \S+ cannot be read \(ENOENT\)$/],
+      [
+        sourceOf("{ client-key: hunter2 }"),
+        /^the "client-key" file in .+kubeconfig cannot be read \(ENOENT\)$/,
+      ],
       [sourceOf("{ exec: { apiVersion: v1, command: ./none } }"), /command "\.\/none" failed \(ENOENT\)/],
       [sourceOf("{ client-key-data: hunter2 }"), /needs both "client-certificate" and "client-key"/],
       [sourceOf("{}", "three"), /does not define the user of the context "three".*--flatten/],
