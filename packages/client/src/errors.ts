@@ -144,17 +144,17 @@ export function revive(stored: unknown, { decode }: ValueFormat = DECODED_VALUES
 }
 
 /** Throws the error that the server would have returned for the same event. */
-export function asClientError(error: unknown, source: "ingress" | "admin" = "ingress"): never {
+export function asClientError(error: unknown): never {
   if (!(error instanceof HoldfastError)) throw error;
   const { message, code, status, hint, details } = error;
-  throw new HoldfastClientError(message, { code, status, hint, details, source });
+  throw new HoldfastClientError(message, { code, status, hint, details, source: "ingress" });
 }
 
 /** Runs a validation that the client shares with the server, and reports a failure as the server would. */
-export function validated<Value>(read: () => Value, source?: "admin"): Value {
+export function validated<Value>(read: () => Value): Value {
   try {
     return read();
   } catch (error) {
-    return asClientError(error, source);
+    return asClientError(error);
   }
 }

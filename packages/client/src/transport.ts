@@ -1,7 +1,7 @@
 /** Sends requests. Builds URLs and headers, and converts unsuccessful responses to errors. */
-import { requireRawBytes, stringifyExactJson, requestJson, type AnyHandlerRef } from "@holdfast/protocol";
+import { finiteJson, requireRawBytes, stringifyExactJson, type AnyHandlerRef } from "@holdfast/protocol";
 
-import { errorFromResponse, validated } from "./errors.ts";
+import { errorFromResponse, HoldfastClientError } from "./errors.ts";
 import { retryOverloaded } from "./overload.ts";
 import type { Servers } from "./servers.ts";
 import { DECODED_VALUES, type ValueFormat } from "./value-format.ts";
@@ -159,6 +159,16 @@ export function utf8Header(text: string): string {
 
 /** Encodes the body of an admin request. Throws `request-invalid` for a value that JSON would turn into null. */
 export function jsonBody(body: object): Uint8Array {
-  validated(() => requestJson(body), "admin");
+  finiteJson(
+    body,
+    (details, hint) =>
+      new HoldfastClientError(`The request is invalid: ${details.reason}`, {
+        code: "request-invalid",
+        status: 400,
+        hint,
+        details,
+        source: "admin",
+      }),
+  );
   return new TextEncoder().encode(stringifyExactJson(body));
 }

@@ -273,7 +273,6 @@ export { errorCatalogue, type ErrorCode } from "./error-catalogue.ts";
 export type { ErrorEntry, ErrorSource } from "./error-entry.ts";
 export {
   HoldfastError,
-  closestName,
   errorDocument,
   isErrorCode,
   problemJson,
@@ -525,4 +524,6 @@ export {
   type NumberRule,
 } from "./number-option.ts";
 export { requestJson } from "./request-json.ts";
+export { closestName } from "./closest-name.ts";
+export { finiteJson } from "./finite-json.ts";
 export { isFirstWarning, warnOfUnknownOptions, type OptionNames } from "./unknown-options.ts";

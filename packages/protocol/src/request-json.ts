@@ -1,21 +1,7 @@
-/** Serializes requests without the silent conversions of `JSON.stringify`. */
 import { HoldfastError } from "./errors.ts";
+import { finiteJson } from "./finite-json.ts";
 
-/**
- * Throws `request-invalid` for NaN, an infinite number or an invalid date. JSON would turn them into null, which selects a
- * field's default or removes its value.
- */
+/** Serializes a request. Throws `request-invalid` for a value that JSON would turn into null. */
 export function requestJson(request: object): string {
-  return JSON.stringify(request, function (this: Record<string, unknown>, field, value: unknown) {
-    const original = this[field];
-    const isLost =
-      typeof value === "number" ? !Number.isFinite(value) : value === null && original instanceof Date;
-    if (!isLost) return value;
-    const reason = `${JSON.stringify(field)} is ${String(original)}`;
-    throw new HoldfastError(
-      "request-invalid",
-      { reason, field },
-      { hint: "Pass a finite value, or omit the field." },
-    );
-  });
+  return finiteJson(request, (details, hint) => new HoldfastError("request-invalid", details, { hint }));
 }

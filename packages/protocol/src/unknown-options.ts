@@ -1,5 +1,5 @@
 /** Reports misspelled options. They cause a warning and not an error, because a program may pass an object with extra fields. */
-import { closestName } from "./errors.ts";
+import { closestName } from "./closest-name.ts";
 import { capitalized } from "./shown-text.ts";
 
 type Names = { readonly [name: string]: true | Names };
