@@ -1,5 +1,5 @@
 /** The table of all commands. Each command is loaded on demand, so that the CLI does not load commands that it will not run. */
-import { ACTION_NAMES, actionInfo } from "@holdfast/protocol";
+import { ACTION_HELP, ACTION_NAMES } from "@holdfast/protocol";
 
 import type { Command } from "./command.ts";
 
@@ -153,7 +153,7 @@ const invocations: readonly CommandEntry[] = [
   },
   ...ACTION_NAMES.map((name) => ({
     name,
-    summary: actionInfo(name).summary,
+    summary: ACTION_HELP[name].summary,
     load: async () => (await import("./commands/invocations/action.ts")).actionCommand(name),
   })),
 ];

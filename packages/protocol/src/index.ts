@@ -524,6 +524,7 @@ export {
   type NumberRule,
 } from "./number-option.ts";
 export { requestJson } from "./request-json.ts";
+export { ACTION_HELP } from "./action-help.ts";
 export { closestName } from "./closest-name.ts";
 export { finiteJson } from "./finite-json.ts";
 export { isFirstWarning, warnOfUnknownOptions, type OptionNames } from "./unknown-options.ts";

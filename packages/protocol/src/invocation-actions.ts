@@ -10,10 +10,6 @@ import type { Role } from "./roles.ts";
 export type ActionInfo = {
   /** The label that precedes "3 invocations" in the console's job list, such as "Cancel". */
   readonly title: string;
-  /** One line, for the command list and the documentation. */
-  readonly summary: string;
-  /** A paragraph, for the command's help and documentation. */
-  readonly description: string;
   /** The text that follows an id or a count on success, such as "killed". */
   readonly past: string;
   /** The text that follows an id if there was nothing to do, such as "is already paused". */
@@ -33,8 +29,6 @@ export type ActionInfo = {
   readonly notBoth?: readonly [one: string, other: string, why?: string];
   /** A request body that is accepted for any invocation that the action applies to. The simulator and tests send it. */
   readonly sample: Readonly<Record<string, unknown>>;
-  /** Examples for the help: the arguments after `holdfast invocations NAME`, and an explanation. */
-  readonly examples: ReadonlyArray<readonly [line: string, help: string]>;
   /** The buttons on the console's invocation page. */
   readonly offers: readonly ActionOffer[];
 };
@@ -99,17 +93,9 @@ export type ActionOffer = {
   };
 };
 
-const BY_ID = ["inv_1bcDe", "one invocation, by id prefix"] as const;
-
 const INVOCATION_ACTIONS = {
   cancel: {
     title: "Cancel",
-    summary: "cancel invocations and let their handlers clean up",
-    description:
-      "The handler's next wait throws a CancelledError, so that the handler can clean up. Calls that the invocation is still " +
-      "waiting for are cancelled too. An invocation that has not started is cancelled immediately. An invocation that is " +
-      "paused or backing off runs again to clean up. After a cancellation, an error outside a step is not retried: the undo " +
-      "steps run and the invocation ends.",
     past: "marked for cancellation",
     unchanged: "is already being cancelled",
     appliesTo: OPEN_STATUSES,
@@ -117,11 +103,6 @@ const INVOCATION_ACTIONS = {
     isBulk: true,
     fields: {},
     sample: {},
-    examples: [
-      BY_ID,
-      ["counter/visits", "all invocations of one key, after confirmation"],
-      ["mail --after 1h -y --json", "for scripts"],
-    ],
     offers: [
       {
         name: "Cancel…",
@@ -139,11 +120,6 @@ const INVOCATION_ACTIONS = {
   },
   kill: {
     title: "Kill",
-    summary: "stop invocations immediately, without cleanup",
-    description:
-      "The handler cannot clean up, and its undo steps do not run. Use this for invocations that do not respond to " +
-      "cancellation. Calls that the invocation is waiting for are killed too. Invocations that it started with a send keep " +
-      "running.",
     past: "killed",
     unchanged: "has already completed",
     appliesTo: OPEN_STATUSES,
@@ -151,11 +127,6 @@ const INVOCATION_ACTIONS = {
     isBulk: true,
     fields: {},
     sample: {},
-    examples: [
-      BY_ID,
-      ["mail/send --status backing-off --dry-run", "preview which invocations would be killed"],
-      ["--deployment dp_1cPQ -y", "all invocations pinned to a deployment"],
-    ],
     offers: [
       {
         name: "Kill…",
@@ -173,10 +144,6 @@ const INVOCATION_ACTIONS = {
   },
   pause: {
     title: "Pause",
-    summary: "pause invocations until they are resumed",
-    description:
-      "Pausing ends the current attempt. A step that was running is executed again when the invocation resumes. An exclusive " +
-      "handler of an object keeps the lock on its key.",
     past: "paused",
     unchanged: "is already paused",
     appliesTo: ["ready", "running", "backing-off", "suspended"],
@@ -184,15 +151,10 @@ const INVOCATION_ACTIONS = {
     isBulk: true,
     fields: {},
     sample: {},
-    examples: [BY_ID, ["mail --status backing-off", "stop the retries of a service"]],
     offers: [{ name: "Pause", statuses: ["running", "backing-off", "suspended"], done: "Paused." }],
   },
   resume: {
     title: "Resume",
-    summary: "resume paused invocations, or retry failing ones now",
-    description:
-      "An invocation that is backing off is retried immediately. By default, an invocation resumes on the deployment that " +
-      "started it. To resume on another deployment, that deployment's code must be compatible with the journal.",
     past: "resumed",
     unchanged: "is already running",
     appliesTo: ["paused"],
@@ -206,11 +168,6 @@ const INVOCATION_ACTIONS = {
       },
     },
     sample: {},
-    examples: [
-      BY_ID,
-      ["mail --on latest -y", "all invocations of a service, on the latest deployment"],
-      ["--status backing-off --service mail", "retry now"],
-    ],
     offers: [
       { name: "Resume", statuses: ["paused"], look: "main", done: "Resumed." },
       { name: "Retry now", statuses: ["backing-off"], look: "main", done: "Retry started." },
@@ -218,12 +175,6 @@ const INVOCATION_ACTIONS = {
   },
   restart: {
     title: "Restart",
-    summary: "run completed invocations again as new invocations",
-    description:
-      "A restart creates a new invocation with the same input or an edited input. The original invocation keeps its outcome. " +
-      "The new invocation repeats every step, unless you pass --from. Restarting a workflow starts its next run, with the same " +
-      "state and promises. A bulk restart skips invocations that a restarted caller will call again, that were already " +
-      "restarted, or that were cancelled or killed.",
     past: "restarted",
     unchanged: "was already restarted",
     appliesTo: ["completed"],
@@ -277,27 +228,11 @@ const INVOCATION_ACTIONS = {
       "a restart with an edited result continues from that result's command",
     ],
     sample: {},
-    examples: [
-      ["inv_1bcDe", "restart from the beginning"],
-      [
-        "deploy --result failure --after 1h --from failed",
-        "everything that failed in the last hour, each from its failed step",
-      ],
-      [`inv_1bcDe --edit 3='{"ok":true}'`, "continue after command 3 with a different result"],
-      [
-        `--tag customer=ada --result failure --from failed --patch '{"address":{"zip":"10115"}}' --dry-run`,
-        "preview which steps are kept and repeated with a corrected input",
-      ],
-    ],
     // The console has a dedicated dialog that shows the plan.
     offers: [],
   },
   purge: {
     title: "Purge",
-    summary: "delete completed invocations, or only their journals",
-    description:
-      "Purging deletes the result, the idempotency key and the journal. A later call with the same key starts a new " +
-      "invocation. The server purges invocations automatically when their retention period ends.",
     past: "purged",
     unchanged: "had nothing to purge",
     appliesTo: ["completed"],
@@ -311,17 +246,10 @@ const INVOCATION_ACTIONS = {
       },
     },
     sample: {},
-    examples: [
-      BY_ID,
-      ["mail --before 2h -y", "invocations of a service that are older than two hours"],
-      ["mail --journal-only -y", "free space, but keep the results"],
-    ],
     offers: [],
   },
   reschedule: {
     title: "Reschedule",
-    summary: "change the start time of delayed invocations",
-    description: "If you pass neither --at nor --delay, the invocations start immediately.",
     past: "rescheduled",
     unchanged: "already has this start time",
     appliesTo: ["scheduled"],
@@ -333,10 +261,6 @@ const INVOCATION_ACTIONS = {
     },
     notBoth: ["at", "delay"],
     sample: { delay: "1s" },
-    examples: [
-      ["inv_1bcDe --delay 3d", "three days from now"],
-      ["cleanup/remove", "start all delayed calls to a handler now, after confirmation"],
-    ],
     offers: [
       {
         name: "Start now…",
@@ -353,11 +277,6 @@ const INVOCATION_ACTIONS = {
   },
   "complete-step": {
     title: "Set step result",
-    summary: "set the result of a step in a paused invocation, and resume it",
-    description:
-      "Use this when a step keeps failing and you have done its work manually. The step is not executed again, and you cannot " +
-      "change the result afterwards. The invocation keeps its id, lock, callers and deployment. If other steps also have no " +
-      "result, the invocation stays paused until you complete them or resume it.",
     past: "given a step result",
     unchanged: "already has that step result",
     appliesTo: ["paused"],
@@ -385,10 +304,6 @@ const INVOCATION_ACTIONS = {
     },
     notBoth: ["step", "command"],
     sample: { value: "by hand" },
-    examples: [
-      [`inv_1bcDe --step charge --value '{"receipt":"r-17"}'`, "record a payment that was taken by phone"],
-      ["inv_1bcDe --value @result.json --dry-run", "show which step would receive the result"],
-    ],
     offers: [
       {
         name: "Set step result…",
@@ -410,10 +325,6 @@ const INVOCATION_ACTIONS = {
   },
   move: {
     title: "Move",
-    summary: "move waiting invocations to another compatible deployment",
-    description:
-      "The target deployment first replays each journal, without executing anything. Incompatible invocations are not moved. Sleeps and " +
-      "waits continue unchanged. An invocation that is backing off is retried immediately, and a paused invocation stays paused.",
     past: "moved",
     unchanged: "is already on that deployment",
     appliesTo: ["ready", "backing-off", "suspended", "paused"],
@@ -433,11 +344,6 @@ const INVOCATION_ACTIONS = {
       },
     },
     sample: {},
-    examples: [
-      BY_ID,
-      ["--deployment dp_1cPQ --dry-run", "preview which invocations can move off an old deployment"],
-      ["--tag customer=ada --resume -y", "move one customer's invocations to the latest deployment"],
-    ],
     offers: [
       {
         name: "Move to latest deployment…",

@@ -1,6 +1,6 @@
 import { test } from "node:test";
 
-import { ACTION_NAMES, actionInfo, INVOCATION_STATUSES } from "@holdfast/protocol";
+import { ACTION_HELP, ACTION_NAMES, actionInfo, INVOCATION_STATUSES } from "@holdfast/protocol";
 import { assertGenerated } from "@holdfast/testkit";
 
 import { fieldOptions } from "./action-options.ts";
@@ -35,7 +35,8 @@ function appliesTo(action) {
 
 test("docs/reference/http-api.md lists the actions and their fields", () => {
   const rows = ACTION_NAMES.map((action) => {
-    const { summary, fields } = actionInfo(action);
+    const { summary } = ACTION_HELP[action];
+    const { fields } = actionInfo(action);
     const body = Object.entries(fields).map(([name, { kind, help, only, isRequired }]) => {
       const notes = [TYPES[kind] ?? kind, isRequired && "required", ONLY[only]];
       return `\`${name}\` (${notes.filter(Boolean).join("; ")}): ${help}`;
@@ -51,7 +52,7 @@ test("docs/reference/http-api.md lists the actions and their fields", () => {
 
 test("docs/reference/cli.md lists the action commands and their options", () => {
   const rows = ACTION_NAMES.map((action) => {
-    const { summary, description } = actionInfo(action);
+    const { summary, description } = ACTION_HELP[action];
     const options = Object.entries(fieldOptions(action)).map(
       ([name, { value }]) => `\`--${name}${value === undefined ? "" : ` ${value}`}\``,
     );

@@ -1,5 +1,5 @@
 /** Builds the command for an invocation action from its row in the protocol's action table. */
-import { actionInfo, type InvocationAction } from "@holdfast/protocol";
+import { ACTION_HELP, actionInfo, type InvocationAction } from "@holdfast/protocol";
 
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
 import { act, actOnOne, selectionOptions } from "../../invocations/act.ts";
@@ -8,8 +8,9 @@ import { ADDRESS_HELP } from "../../invocations/selection.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 
 export function actionCommand(name: InvocationAction): Command {
-  const { description, isBulk } = actionInfo(name);
-  const examples = actionInfo(name).examples.map(([rest, help]) => ({
+  const { description } = ACTION_HELP[name];
+  const { isBulk } = actionInfo(name);
+  const examples = ACTION_HELP[name].examples.map(([rest, help]) => ({
     line: `holdfast invocations ${name} ${rest}`,
     help,
   }));

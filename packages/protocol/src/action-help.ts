@@ -1,0 +1,121 @@
+/** The help for the actions in `invocation-actions.ts`. It is a separate table so that the console does not include it. */
+
+import type { InvocationAction } from "./invocation-actions.ts";
+
+type ActionHelp = {
+  /** One line, for the command list and the documentation. */
+  readonly summary: string;
+  /** A paragraph, for the command's help and documentation. */
+  readonly description: string;
+  /** Examples for the help: the arguments after `holdfast invocations NAME`, and an explanation. */
+  readonly examples: ReadonlyArray<readonly [line: string, help: string]>;
+};
+
+const BY_ID = ["inv_1bcDe", "one invocation, by id prefix"] as const;
+
+export const ACTION_HELP: Readonly<Record<InvocationAction, ActionHelp>> = {
+  cancel: {
+    summary: "cancel invocations and let their handlers clean up",
+    description:
+      "The handler's next wait throws a CancelledError, so that the handler can clean up. Calls that the invocation is still " +
+      "waiting for are cancelled too. An invocation that has not started is cancelled immediately. An invocation that is " +
+      "paused or backing off runs again to clean up. After a cancellation, an error outside a step is not retried: the undo " +
+      "steps run and the invocation ends.",
+    examples: [
+      BY_ID,
+      ["counter/visits", "all invocations of one key, after confirmation"],
+      ["mail --after 1h -y --json", "for scripts"],
+    ],
+  },
+  kill: {
+    summary: "stop invocations immediately, without cleanup",
+    description:
+      "The handler cannot clean up, and its undo steps do not run. Use this for invocations that do not respond to " +
+      "cancellation. Calls that the invocation is waiting for are killed too. Invocations that it started with a send keep " +
+      "running.",
+    examples: [
+      BY_ID,
+      ["mail/send --status backing-off --dry-run", "preview which invocations would be killed"],
+      ["--deployment dp_1cPQ -y", "all invocations pinned to a deployment"],
+    ],
+  },
+  pause: {
+    summary: "pause invocations until they are resumed",
+    description:
+      "Pausing ends the current attempt. A step that was running is executed again when the invocation resumes. An exclusive " +
+      "handler of an object keeps the lock on its key.",
+    examples: [BY_ID, ["mail --status backing-off", "stop the retries of a service"]],
+  },
+  resume: {
+    summary: "resume paused invocations, or retry failing ones now",
+    description:
+      "An invocation that is backing off is retried immediately. By default, an invocation resumes on the deployment that " +
+      "started it. To resume on another deployment, that deployment's code must be compatible with the journal.",
+    examples: [
+      BY_ID,
+      ["mail --on latest -y", "all invocations of a service, on the latest deployment"],
+      ["--status backing-off --service mail", "retry now"],
+    ],
+  },
+  restart: {
+    summary: "run completed invocations again as new invocations",
+    description:
+      "A restart creates a new invocation with the same input or an edited input. The original invocation keeps its outcome. " +
+      "The new invocation repeats every step, unless you pass --from. Restarting a workflow starts its next run, with the same " +
+      "state and promises. A bulk restart skips invocations that a restarted caller will call again, that were already " +
+      "restarted, or that were cancelled or killed.",
+    examples: [
+      ["inv_1bcDe", "restart from the beginning"],
+      [
+        "deploy --result failure --after 1h --from failed",
+        "everything that failed in the last hour, each from its failed step",
+      ],
+      [`inv_1bcDe --edit 3='{"ok":true}'`, "continue after command 3 with a different result"],
+      [
+        `--tag customer=ada --result failure --from failed --patch '{"address":{"zip":"10115"}}' --dry-run`,
+        "preview which steps are kept and repeated with a corrected input",
+      ],
+    ],
+  },
+  purge: {
+    summary: "delete completed invocations, or only their journals",
+    description:
+      "Purging deletes the result, the idempotency key and the journal. A later call with the same key starts a new " +
+      "invocation. The server purges invocations automatically when their retention period ends.",
+    examples: [
+      BY_ID,
+      ["mail --before 2h -y", "invocations of a service that are older than two hours"],
+      ["mail --journal-only -y", "free space, but keep the results"],
+    ],
+  },
+  reschedule: {
+    summary: "change the start time of delayed invocations",
+    description: "If you pass neither --at nor --delay, the invocations start immediately.",
+    examples: [
+      ["inv_1bcDe --delay 3d", "three days from now"],
+      ["cleanup/remove", "start all delayed calls to a handler now, after confirmation"],
+    ],
+  },
+  "complete-step": {
+    summary: "set the result of a step in a paused invocation, and resume it",
+    description:
+      "Use this when a step keeps failing and you have done its work manually. The step is not executed again, and you cannot " +
+      "change the result afterwards. The invocation keeps its id, lock, callers and deployment. If other steps also have no " +
+      "result, the invocation stays paused until you complete them or resume it.",
+    examples: [
+      [`inv_1bcDe --step charge --value '{"receipt":"r-17"}'`, "record a payment that was taken by phone"],
+      ["inv_1bcDe --value @result.json --dry-run", "show which step would receive the result"],
+    ],
+  },
+  move: {
+    summary: "move waiting invocations to another compatible deployment",
+    description:
+      "The target deployment first replays each journal, without executing anything. Incompatible invocations are not moved. Sleeps and " +
+      "waits continue unchanged. An invocation that is backing off is retried immediately, and a paused invocation stays paused.",
+    examples: [
+      BY_ID,
+      ["--deployment dp_1cPQ --dry-run", "preview which invocations can move off an old deployment"],
+      ["--tag customer=ada --resume -y", "move one customer's invocations to the latest deployment"],
+    ],
+  },
+};
