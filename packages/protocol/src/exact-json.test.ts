@@ -16,6 +16,14 @@ it("writes back the values that it has read", () => {
     assert.equal(stringifyExactJson(parseExactJson(text)), text);
 });
 
+it("keeps a Buffer apart from other bytes in indented text", () => {
+  const text =
+    '[{"a":"{\\"$bytes\\":","$bytes":""},{"$bytes":{ "$bytes":"aGk="}},{"$bytes":"aGk="},{ "$bytes":""},1.0]';
+  const indented = stringifyExactJson(parseExactJson(text), 2);
+  assert.match(indented, /^\[\n {2}\{/);
+  assert.equal(stringifyExactJson(parseExactJson(indented)), text);
+});
+
 it("agrees with JSON.parse on all other values", () => {
   const agrees = fc.property(fc.jsonValue(), fc.nat(2), (value, indent) => {
     const text = JSON.stringify(value, undefined, indent);

@@ -37,20 +37,30 @@ export function parseExactJson(text: string): unknown {
 
 /** Returns true if `JSON.parse` would lose a part of the values in `text`. */
 export function needsExactParsing(text: string): boolean {
-  for (const _ of unusualNumbers(text)) return true;
+  for (const source of numbersIn(text)) if (String(Number(source)) !== source) return true;
   return text.includes(BUFFER_MARK);
 }
 
-/** Like `JSON.stringify`, but a parsed Buffer remains a Buffer. Use it for values that will be stored. */
-export function stringifyExactJson(value: unknown): string {
-  const text = JSON.stringify(value);
-  return value !== undefined && text.includes('{"$bytes":') ? withBufferMarks(value) : text;
+/** Like `JSON.stringify`, but a parsed Buffer remains a Buffer. Use it for values that may be stored or edited. */
+export function stringifyExactJson(value: unknown, indent?: number): string {
+  const text = JSON.stringify(value, undefined, indent);
+  if (value === undefined || !text.includes('"$bytes":')) return text;
+  // The replacer visits the keys in the order of the text. The pattern cannot match inside a string, where quotes are escaped.
+  const isBuffer: boolean[] = [];
+  JSON.stringify(value, function (this: object, key, item: unknown) {
+    if (key === "$bytes" && typeof item === "string") isBuffer.push(buffers.has(this));
+    return item;
+  });
+  let index = 0;
+  return text.replaceAll(/[{,]\s*"\$bytes": ?"/g, (start) =>
+    isBuffer[index++] === true && start.startsWith("{") ? BUFFER_MARK : start,
+  );
 }
 
 /** Compares parsed values. The order of keys and the notation of numbers do not matter. */
 export function isSameJson(a: unknown, b: unknown): boolean {
-  if (isNumber(a) && isNumber(b))
-    return a === b || normalized(JSON.stringify(a)) === normalized(JSON.stringify(b));
+  if (isExactNumber(a) || isExactNumber(b))
+    return isNumber(a) && isNumber(b) && normalized(JSON.stringify(a)) === normalized(JSON.stringify(b));
   if (Array.isArray(a) && Array.isArray(b))
     return a.length === b.length && a.every((item, index) => isSameJson(item, b[index]));
   if (!isJsonObject(a) || !isJsonObject(b)) return a === b;
@@ -64,18 +74,27 @@ export function isSameJson(a: unknown, b: unknown): boolean {
 /** Returns the numbers in `text` that a JavaScript handler would read as a different integer or as an infinity. */
 export function oversizedNumbers(text: string): string[] {
   const encoder = new TextEncoder();
-  return [...new Set(unusualNumbers(text))].filter(
-    (source) => !Number.isFinite(Number(source)) || roundedInteger(encoder.encode(source)) !== undefined,
-  );
+  const oversized = new Set<string>();
+  for (const source of numbersIn(text)) {
+    // Conversion is slow, so skip the numbers that have a short integer part and no positive exponent.
+    if (!/^-?\d{16}|e\+?\d/i.test(source)) continue;
+    if (!Number.isFinite(Number(source)) || roundedInteger(encoder.encode(source)) !== undefined)
+      oversized.add(source);
+  }
+  return [...oversized];
 }
 
-/** Yields the numbers that JavaScript would write differently. */
-function* unusualNumbers(text: string): Generator<string> {
+/** Returns the number as a JavaScript handler reads it, so that its notation is lost. An oversized number remains exact. */
+export function comparableNumber(number: ExactNumber): ExactNumber | number {
+  return oversizedNumbers(number.rawJSON).length > 0 ? number : Number(number.rawJSON);
+}
+
+function* numbersIn(text: string): Generator<string> {
   const token = /"|-?\d[\d.eE+-]*/g;
   for (let match; (match = token.exec(text)) !== null;) {
     const [source] = match;
     if (source === '"') token.lastIndex = endOfString(text, match.index);
-    else if (String(Number(source)) !== source) yield source;
+    else yield source;
   }
 }
 
@@ -127,15 +146,6 @@ function literalOf(source: string): unknown {
   throw new ValueDecodeError(
     `This runtime cannot preserve the number ${source.slice(0, 40)}. Use a current browser, or Node 22 or later`,
   );
-}
-
-function withBufferMarks(value: unknown): string {
-  if (Array.isArray(value)) return `[${value.map((item) => withBufferMarks(item ?? null)).join(",")}]`;
-  if (!isJsonObject(value) || typeof value["toJSON"] === "function") return JSON.stringify(value);
-  const fields = Object.entries(value)
-    .filter(([, item]) => item !== undefined)
-    .map(([key, item]) => `${JSON.stringify(key)}:${withBufferMarks(item)}`);
-  return `{${buffers.has(value) ? " " : ""}${fields.join(",")}}`;
 }
 
 function isNumber(value: unknown): boolean {

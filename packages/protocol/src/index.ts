@@ -329,6 +329,7 @@ export { REASON_HEADER, REASON_LENGTH_MAX, type AuditEntry, type AuditFilter } f
 export { auditActionText } from "./audit-text.ts";
 export { isRole, roleCovers, ROLES, type Identity, type Role } from "./roles.ts";
 export {
+  comparableNumber,
   isExactNumber,
   isJsonObject,
   isSameJson,

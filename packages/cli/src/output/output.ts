@@ -132,15 +132,13 @@ export class Output {
 
   /** Prints a command's single JSON document: indented on a terminal, otherwise on one line. */
   document(value: unknown): void {
-    const isIndented = this.#environment.stdout.isTTY === true;
-    this.printText(
-      isIndented ? JSON.stringify(value ?? null, undefined, 2) : stringifyExactJson(value ?? null),
-    );
+    const indent = this.#environment.stdout.isTTY === true ? 2 : undefined;
+    this.printText(stringifyExactJson(value ?? null, indent));
   }
 
   /** Prints one of several JSON values on its own line. */
   jsonLine(value: unknown): void {
-    this.print(JSON.stringify(value));
+    this.print(stringifyExactJson(value));
   }
 
   /** Prints the result as JSON, or calls `show`. */

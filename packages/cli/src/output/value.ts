@@ -6,12 +6,12 @@ import type { Output } from "./output.ts";
 /** Prints a value as JSON. An absent value prints nothing, or `null` with --json. */
 export function printValue(out: Output, value: unknown): void {
   if (out.isJson) out.print(stringifyExactJson(value ?? null));
-  else if (value !== undefined) out.printText(JSON.stringify(value, undefined, 2));
+  else if (value !== undefined) out.printText(stringifyExactJson(value, 2));
 }
 
 /** Formats a value preview on one line. */
 export function previewText({ bytes, json, text, base64, truncated }: ValuePreview): string {
-  if (json !== undefined) return shownLine(JSON.stringify(json));
+  if (json !== undefined) return shownLine(stringifyExactJson(json));
   if (bytes === 0) return "nothing";
   const beginning = text ?? base64;
   if (beginning === undefined) return `${bytes} bytes`;

@@ -3,14 +3,14 @@
  * server.
  */
 
-import { HoldfastError } from "@holdfast/protocol";
+import { HoldfastError, stringifyExactJson } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { checkAccess, refuseSimplePost, type AccessRules } from "../http/access.ts";
 import type { HttpHandler } from "../http/exchange.ts";
 import { readBody } from "../http/request-body.ts";
 import { pathNotFound, readPath } from "../http/request-path.ts";
-import { sendError, sendJson } from "../http/response.ts";
+import { sendError, sendJsonText } from "../http/response.ts";
 import { refusalOfPath, Router, type Found } from "../http/router.ts";
 import { actOnInvocation, getBulk, listBulk, startBulk, stopBulk } from "./actions/action-routes.ts";
 import { BulkActions } from "./actions/bulk-actions.ts";
@@ -294,5 +294,5 @@ async function answer({ handler: route, operation }: FoundRoute, exchange: Admin
   // The route has written the response itself.
   if (answered === undefined) return;
   const { status = 200, body, headers = [] } = answered;
-  sendJson(exchange.res, status, body, ["cache-control", "no-store", ...headers]);
+  sendJsonText(exchange.res, status, stringifyExactJson(body), ["cache-control", "no-store", ...headers]);
 }

@@ -1,4 +1,4 @@
-import { shownLine } from "@holdfast/protocol";
+import { shownLine, stringifyExactJson } from "@holdfast/protocol";
 
 import { CliError } from "../../cli-error.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
@@ -31,7 +31,7 @@ export const get: Command = defineCommand({
     if (name !== undefined) {
       if (!Object.hasOwn(state.entries, name)) throw noEntry(`${service}/${key}`, name, state.entries);
       const value = state.entries[name];
-      out.result(value, () => out.printText(JSON.stringify(value, undefined, 2)));
+      out.result(value, () => out.printText(stringifyExactJson(value, 2)));
       return;
     }
     out.result(state, () => {
