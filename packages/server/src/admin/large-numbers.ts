@@ -4,16 +4,14 @@ import type { Tables } from "@holdfast/engine";
 import { oversizedNumbers } from "@holdfast/protocol";
 
 import { rejectOversized } from "../http/json-request.ts";
-import { allDeployments } from "./deployments/deployment-lookup.ts";
+import { deploymentsOf } from "./deployments/deployment-lookup.ts";
 
 /** The names that the SDKs of languages with 64-bit integers report during discovery. */
 const SDKS = new Set(["go", "java", "kotlin", "python", "ruby", "rust"].map((name) => `restate-sdk-${name}`));
 
 /** Every deployment of the service counts, because a pinned invocation or a rollback can bring a value to any of them. */
 export function acceptsLargeNumbers(tables: Tables, service: string): boolean {
-  const serving = allDeployments(tables).filter(({ manifest }) =>
-    manifest.services.some(({ name }) => name === service),
-  );
+  const serving = deploymentsOf(tables, service);
   return serving.length > 0 && serving.every(({ manifest }) => SDKS.has(manifest.sdk.split("/")[0] ?? ""));
 }
 
