@@ -1,4 +1,6 @@
 /** Records when a schedule existed and what it called, so that a backfill can compare it with other schedules. */
+import { comparableNumber, isExactNumber } from "@holdfast/protocol";
+
 import { hashText } from "../hash.ts";
 import { SCHEDULE_PERIODS_MAX } from "../limits.ts";
 import type { CoveredPeriod, ScheduleProfile, ScheduleRow } from "../schedule-rows.ts";
@@ -18,7 +20,7 @@ export function profileOf(row: Readonly<ScheduleRow>, now: number): ScheduleProf
     name: row.name,
     isDeclared: row.declared !== undefined,
     settings: { service, handler, ...(key === undefined ? {} : { key }), ...timingOf(settings) },
-    argumentsHash: hashText(JSON.stringify({ key, scope, limitKey, input }, withSortedKeys)),
+    argumentsHash: hashText(JSON.stringify({ key, scope, limitKey, input }, normalized)),
     createdAt: row.createdAt,
     absences: absencesOf(row),
     runs: [...coveredPeriods(row, lastActive), ...waitingPeriods(row)],
@@ -55,7 +57,9 @@ function absencesOf({ absences, ended, modifiedAt }: Readonly<ScheduleRow>): rea
   return absences ?? (ended?.why === "undeclared" ? [{ from: modifiedAt, until: OPEN_END }] : []);
 }
 
-function withSortedKeys(_key: string, value: unknown): unknown {
+/** Sorts keys, and writes numbers as JavaScript does unless they are too large. Stored hashes depend on this form. */
+function normalized(_key: string, value: unknown): unknown {
+  if (isExactNumber(value)) return comparableNumber(value);
   if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
   return Object.fromEntries(Object.entries(value).sort(([a], [b]) => byCodeUnit(a, b)));
 }

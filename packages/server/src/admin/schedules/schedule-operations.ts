@@ -10,6 +10,7 @@ import {
 } from "@holdfast/engine";
 import {
   HoldfastError,
+  isSameJson,
   OVERLAPS,
   oversizedNumbers,
   SCHEDULE_STATUSES,
@@ -125,6 +126,9 @@ export class ScheduleOperations {
     this.#check(name, settings);
     const now = this.#engine.now();
     const known = this.#engine.tables.schedules.get(name);
+    // The state machine compares text, but a repeated request may write the same input differently, such as 1.50 for 1.5.
+    if (!replace && known?.set.input !== undefined && isSameJson(known.set.input, settings.input))
+      settings.input = known.set.input;
     requireUnambiguous(settings, known && settingsOfSchedule(known));
     if (known === undefined && new Calendar(settings).next(now) === undefined)
       throw scheduleInvalid("it has no future occurrences");
