@@ -6,12 +6,14 @@ import { isDeepStrictEqual } from "node:util";
 
 import type { Invocation, Tables } from "@holdfast/engine";
 import {
+  comparableNumber,
   decodeMessage,
   encodeMessage,
   formatJsonPath,
   HoldfastError,
   isExactNumber,
   isJsonObject,
+  isSameJson,
   MessageType,
   parseExactJson,
   shortText,
@@ -96,7 +98,9 @@ export class InputEdit {
 
   #compare(path: readonly string[], before: unknown, after: unknown, list?: List): void {
     if (isDeepStrictEqual(before, after)) return;
-    if (before !== undefined) this.#outdated.push({ field: path.at(-1), value: before });
+    // A new notation of the same number is listed as a change, but does not outdate any step.
+    const outdated = isSameJson(before, after) ? undefined : before;
+    if (outdated !== undefined) this.#outdated.push({ field: path.at(-1), value: outdated });
     const areLists = Array.isArray(before) && Array.isArray(after);
     if (areLists || (isJsonObject(before) && isJsonObject(after))) {
       const [old, now] = [new Map(Object.entries(before)), new Map(Object.entries(after))];
@@ -109,7 +113,7 @@ export class InputEdit {
     }
     if (list !== undefined && (typeof before === "boolean" || typeof after === "boolean"))
       this.#shifted ??= formatJsonPath(list.path);
-    for (const value of scalarsIn(before)) {
+    for (const value of scalarsIn(outdated)) {
       if (list?.moved.has(value) === true) continue;
       const words = wordsOf(value);
       this.#gone.set(words.join(" "), value);
@@ -165,7 +169,7 @@ export class InputEdit {
     );
     // Match a number or a boolean only under the same field name, because such values often coincide by chance.
     const isSame = (old: Value, { field, value }: Value): boolean =>
-      isDeepStrictEqual(old.value, value) &&
+      (isSameJson(old.value, value) || (isExactNumber(old.value) && Number(old.value.rawJSON) === value)) &&
       (field === undefined ||
         field === old.field ||
         typeof value === "string" ||
@@ -210,10 +214,16 @@ function rejectRoundedByClient(before: unknown, after: unknown, acceptsLarge: bo
  * not count.
  */
 function hasShifted(before: readonly unknown[], after: readonly unknown[]): boolean {
-  const [old, now] = [before.map((item) => JSON.stringify(item)), after.map((item) => JSON.stringify(item))];
+  const [old, now] = [before.map(comparableText), after.map(comparableText)];
   const known = new Set(old);
   return now.some(
     (item, at) => at < old.length && item !== old[at] && (old.length !== now.length || known.has(item)),
+  );
+}
+
+function comparableText(item: unknown): string {
+  return JSON.stringify(item, (_, value: unknown) =>
+    isExactNumber(value) ? comparableNumber(value) : value,
   );
 }
 
@@ -221,11 +231,12 @@ function movedIn(before: readonly unknown[], after: readonly unknown[]): Readonl
   return new Set(hasShifted(before, after) ? scalarsIn(after) : []);
 }
 
-/** Yields the strings and numbers at any depth, as they would appear in a name. */
+/** Yields the strings and numbers at any depth, as they would appear in a name. A handler may write 2.50 as 2.5. */
 function* scalarsIn(whole: unknown): Generator<string> {
   for (const { value } of valuesIn({ field: undefined, value: whole })) {
     if (typeof value === "string") yield value;
-    else if (typeof value === "number" || isExactNumber(value)) yield JSON.stringify(value);
+    else if (typeof value === "number") yield String(value);
+    else if (isExactNumber(value)) yield* [value.rawJSON, String(Number(value.rawJSON))];
   }
 }
 
