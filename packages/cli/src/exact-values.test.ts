@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { it } from "node:test";
 
 import { object, TerminalError, workflow } from "@holdfast/sdk";
-import { until } from "@holdfast/testkit";
+import { TemporaryDirectory, until } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { servePartitions } from "../../server/src/server/testing/partitions.ts";
@@ -18,6 +19,16 @@ const services = [
     async fail(ctx) {
       await ctx.run("load", () => 1);
       throw new TerminalError("no");
+    },
+    async charge(ctx, { price, weight }) {
+      ctx.state.set("price", price);
+      await ctx.run(`ship ${weight}`, () => 1);
+      await ctx.run("charge", () => Promise.reject(new TerminalError("no")));
+    },
+    async wait(ctx) {
+      const { id, promise } = ctx.awakeable();
+      ctx.state.set("awakeable", id);
+      await promise;
     },
   }),
   workflow("flow", { promises: { approval: z.unknown() } }, async () => {}),
@@ -110,4 +121,65 @@ it("gives a JavaScript handler no new integer that it would round, and keeps the
   await text("state", "set", `box/${key}`, `a={"$raw":"${btoa(VALUE)}"}`, `b=${lookalike}`);
   await text("state", "set", `box/${key}`, `a=${edited}`);
   await prints(`{"a":${edited},"b":${lookalike}}`, "state", "get", `box/${key}`, "--json");
+});
+
+it("keeps values exact in exports and awakeables", async (t) => {
+  const { key, run, text, records } = await start(t, "restate-sdk-go/1.2.0");
+  await text("send", `box/${key}/wait`, `{"id":${ID},"card":"4242"}`);
+  const id = await until(
+    async () => (await run("state", "get", `box/${key}`, "awakeable")).stdout || undefined,
+  );
+  using directory = new TemporaryDirectory();
+  const file = directory.file("journals.jsonl");
+  for (const options of [[], ["--omit", "card"]]) {
+    await text("journals", "export", file, ...options);
+    assert.ok(readFileSync(file, "utf8").includes(ID));
+  }
+  await text("promises", "resolve", JSON.parse(id), VALUE);
+  await records(VALUE);
+});
+
+it("shows a Buffer in a form that can be edited and written back", async (t) => {
+  const { key, text, prints, records } = await start(t);
+  const fields = '"buffer":{ "$bytes":"aGk="},"array":{"$bytes":"aGk="}';
+  await text("send", `box/${key}/fail`, `{${fields},"n":1}`);
+  await records(fields);
+  await text("invocations", "restart", "box", "--patch", '{"n":2}', "--yes");
+  await records(`{${fields},"n":2}`);
+
+  await text("state", "set", `box/${key}`, `a={${fields},"n":1}`);
+  const printed = await text("state", "get", `box/${key}`, "a");
+  await text("state", "set", `box/${key}`, `a=${printed.replace("1", "2")}`);
+  await prints(`{${fields},"n":2}`, "state", "get", `box/${key}`, "--json");
+});
+
+it("ignores the notation of numbers when it compares the inputs of schedules", async (t) => {
+  const { served, run, text } = await start(t, "restate-sdk-go/1.2.0");
+  const target = `box/${served.keyIn(0)}/fail`;
+  const create = async (name: string, input: string) =>
+    (await run("schedules", "create", name, target, input, "--cron", "0 0 1 1 *")).code;
+  const backfill = (name: string) =>
+    run("schedules", "backfill", name, "--from", "2019-12-01", "--to", "2020-02-01");
+  assert.equal(await create("old", `[19.9,${ID}]`), 0);
+  assert.equal(await create("old", `[19.90,${ID}]`), 0);
+  assert.equal(await create("old", `[19.91,${ID}]`), 4);
+  assert.equal((await backfill("old")).code, 0);
+  await text("schedules", "delete", "old");
+  await create("renamed", `[19.90,${ID}]`);
+  assert.match((await backfill("renamed")).stderr, /schedule-history-incomplete/);
+  await create("other", `[19.9,${BigInt(ID) - 1n}]`);
+  assert.equal((await backfill("other")).code, 0);
+});
+
+it("plans the restart of an edited input regardless of the notation of its numbers", async (t) => {
+  const { key, run, text, records } = await start(t);
+  for (const input of ['{"price":19.9,"weight":2.5}', '{"price":19.90,"weight":2.50}']) {
+    await text("send", `box/${key}/charge`, input);
+    const id = await records(input);
+    const plan = async (patch: string) =>
+      (await run("invocations", "restart", id, "--from", "failed", "--patch", patch, "--dry-run")).stderr;
+    assert.match(await plan('{"price":5}'), /Restarts from the beginning/);
+    assert.match(await plan('{"weight":5}'), /restart-unsafe/);
+    assert.match(await plan('{"price":19.900,"weight":2.500,"card":"new"}'), /Kept:\s+2 +Run ship/);
+  }
 });

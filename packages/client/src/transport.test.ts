@@ -238,3 +238,15 @@ test("an invalid header throws a TypeError that names the header", async () => {
   );
   assert.deepEqual(seen, []);
 });
+
+test("with exactValues, a stream yields its items as they are stored", async () => {
+  const item = '{"type":"item","value":[18446744073709551615,1.0,{"$bigint":"7"}]}';
+  const client = connect({
+    exactValues: true,
+    fetch: async () =>
+      new Response(`id: 1\ndata: ${item}\n\nid: end\n\n`, {
+        headers: { "content-type": "text/event-stream" },
+      }),
+  });
+  assert.equal(JSON.stringify(await Array.fromAsync(client.stream("log"))), `[${item}]`);
+});
