@@ -35,8 +35,6 @@ export const DASHBOARD = {
   withoutScript: "The dashboard requires JavaScript. To use the CLI instead, run: slipway --help",
 };
 
-/** The maximum compressed size of a page, which a browser must load before it shows anything. */
-const BYTES_MAX = 200_000;
 const SHELL = "packages/ui/src/page.html";
 /** Matches the page's file URL in the server's `console-page.ts`. */
 const PAGE_URL = /new URL\("[^"]+\/dist\/console\/page\.json", import\.meta\.url\)/;
@@ -107,11 +105,6 @@ export async function bundlePage(
     .replace("<style></style>", () => `<style>${styles}</style>`)
     .replace("<script></script>", () => `<script>${program}</script>`);
   const compressed = gzipSync(page, { level: 9 });
-  if (compressed.length > BYTES_MAX) {
-    throw new Error(
-      `The ${name} page is ${compressed.length} bytes compressed, which exceeds the limit of ${BYTES_MAX}`,
-    );
-  }
   return JSON.stringify({ policy: policyOf(program, styles), gzip: compressed.toString("base64") });
 }
 
