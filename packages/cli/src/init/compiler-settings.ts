@@ -36,9 +36,15 @@ export function readCompilerSettings(tsconfig: string, directory: string): Compi
   const followsNode = module >= ts.ModuleKind.Node16 && module <= ts.ModuleKind.NodeNext;
   const emitsRequire = followsNode || module === ts.ModuleKind.CommonJS;
   const [first, ...others] = new Set(filesOf(config).map((path) => /^[^/]+(?=\/)/.exec(path)?.[0]));
+  // Without output, the existing directory has no advantage, and a framework may treat each of its files as a route.
+  const acceptsAnyDirectory =
+    options.noEmit === true &&
+    Object.entries(config.wildcardDirectories ?? {}).some(
+      ([path, flags]) => local(path) === "" && flags === ts.WatchDirectoryFlags.Recursive,
+    );
   const candidates = [
     rootDir === undefined ? undefined : local(rootDir),
-    others.length === 0 ? first : undefined,
+    others.length === 0 && !acceptsAnyDirectory ? first : undefined,
   ];
   return {
     sourceDirectory:

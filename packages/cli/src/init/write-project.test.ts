@@ -129,6 +129,20 @@ const LAYOUTS = {
     { ...runner("jest"), ...tsconfig({}), "src/main.ts": "", "test/a.test.js": "" },
     "src/services.ts src/services.check.mjs ./services.ts",
   ],
+  "only a directory of routes": [
+    {
+      "tsconfig.json": {
+        compilerOptions: { noEmit: true },
+        include: ["next-env.d.ts", "**/*.ts", "**/*.tsx"],
+      },
+      "pages/index.tsx": "",
+    },
+    "src/services.ts src/services.test.mjs ./services.ts",
+  ],
+  "one included directory and no output": [
+    { "tsconfig.json": { compilerOptions: { noEmit: true }, include: ["lib"] }, "lib/main.ts": "" },
+    "lib/services.ts lib/services.test.mjs ./services.ts",
+  ],
   "another runner": [
     { ...runner("ava", "module"), "index.js": "" },
     "src/services.js src/services.check.js ./services.js",
