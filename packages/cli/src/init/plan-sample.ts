@@ -96,9 +96,19 @@ function runnerInScript({ scripts }: ProjectInfo): Runner | undefined {
 /** Returns one of the project's unit tests. A runner's configuration is code, so its file patterns cannot be read. */
 function exampleTest({ directory, sources, compiler }: ProjectInfo): string | undefined {
   const tests = sources
-    .filter((path) => TEST_FILE.test(path) && !imports(join(directory, path), "@playwright/test"))
+    .filter((path) => TEST_FILE.test(path) && !usesOtherRunner(join(directory, path)))
     .toSorted((a, b) => a.split("/").length - b.split("/").length);
   return tests.find((path) => path.startsWith(`${compiler?.sourceDirectory ?? "src"}/`)) ?? tests[0];
+}
+
+/** A Playwright test imports `test` from its package or from a file of fixtures. */
+function usesOtherRunner(file: string): boolean {
+  const source = /\{[^{}]*\btest\b[^{}]*\}\s*(?:from |= require\()["']([^"']+)/.exec(
+    readText(file) ?? "",
+  )?.[1];
+  return source === undefined
+    ? imports(file, "@playwright/test")
+    : !["vitest", "@jest/globals", "bun:test"].includes(source);
 }
 
 function runnerTest(project: ProjectInfo, services: string, runner: "vitest" | "jest" | "bun"): SampleTest {

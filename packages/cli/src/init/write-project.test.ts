@@ -143,6 +143,14 @@ const LAYOUTS = {
     { "tsconfig.json": { compilerOptions: { noEmit: true }, include: ["lib"] }, "lib/main.ts": "" },
     "lib/services.ts lib/services.test.mjs ./services.ts",
   ],
+  "Vitest, and Playwright with fixtures": [
+    {
+      ...runner("vitest", "module"),
+      "e2e/a.spec.js": 'import { expect, test } from "./fixtures.js";',
+      "tests/unit/a.test.js": 'import { expect, test } from "vitest";',
+    },
+    "src/services.js tests/unit/services.test.js ../../src/services.js",
+  ],
   "another runner": [
     { ...runner("ava", "module"), "index.js": "" },
     "src/services.js src/services.check.js ./services.js",
