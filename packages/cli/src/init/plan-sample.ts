@@ -56,7 +56,12 @@ export function planSample(project: ProjectInfo): Sample {
 }
 
 /** Returns the services file of an earlier run, or else a path that does not shadow a module of the project. */
-function servicesPath({ directory, compiler, sources }: ProjectInfo, extension: string): string {
+function servicesPath({ directory, compiler, scripts, sources }: ProjectInfo, extension: string): string {
+  const served = [scripts["dev"], scripts["dev:holdfast"]]
+    .flatMap((script) => /holdfast dev ([^&|;]*)/.exec(script ?? "")?.[1]?.split(/[\s"']+/) ?? [])
+    .map((word) => posix.normalize(word))
+    .find((path) => sources.includes(path));
+  if (served !== undefined) return served;
   for (let attempt = 0; ; attempt++) {
     const name = ["services", "workflows"][attempt] ?? `workflows${attempt}`;
     const stem = `${compiler?.sourceDirectory ?? "src"}/${name}`;

@@ -178,3 +178,12 @@ test("a compiler that rejects .ts imports does not check the sample test", async
   assert.match(read("src/services.test.mjs"), /^\/\/ @ts-nocheck/);
   assert.ok((await project(t, tsconfig({})).init("nested")).written.includes("src/services.test.mjs"));
 });
+
+test("a later run keeps the services file that the dev script names", async (t) => {
+  for (const path of ["src/services.ts", "jobs/all.ts"]) {
+    const scripts = { dev: `holdfast dev --fresh ./${path}`, test: "node --test" };
+    const { init } = project(t, { "package.json": { scripts }, [path]: 'export * from "./orders.ts";' });
+    const { services, written } = await init();
+    assert.deepEqual([services, written], [path, [".gitignore"]]);
+  }
+});
