@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { installationsFor, nodeInstruction } from "./install-tools.ts";
+import { dependencyNames } from "./manifest.ts";
 
 const commands = (machine, project = {}, name = "npm") =>
   installationsFor(
@@ -45,4 +46,9 @@ test("the user must install Node if the package manager would install it on othe
     assert.match(nodeInstruction(manager, machine), /^Install Node 24\.15/);
   }
   assert.equal(nodeInstruction({ name: "npm" }, machine), undefined);
+});
+
+test("a compiler that is a peer dependency is not replaced", () => {
+  const dependencies = new Set(dependencyNames({ peerDependencies: { typescript: "^5" } }));
+  assert.deepEqual(commands({}, { isEmpty: false, compiler: {}, dependencies }), []);
 });

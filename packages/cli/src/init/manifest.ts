@@ -27,7 +27,7 @@ export function ownScripts({ scripts }: Manifest): Readonly<Record<string, strin
 }
 
 export function dependencyNames(manifest: Manifest = {}): readonly string[] {
-  return ["dependencies", "devDependencies", "optionalDependencies"].flatMap((key) =>
+  return ["dependencies", "devDependencies", "optionalDependencies", "peerDependencies"].flatMap((key) =>
     Object.keys(manifest[key] ?? {}),
   );
 }
