@@ -58,10 +58,12 @@ export function runCommand({ name }: PackageManager, script: string): string {
 }
 
 function isWorkspaceRoot(directory: string): boolean {
-  return (
-    existsSync(join(directory, "pnpm-workspace.yaml")) ||
-    readManifest(directory)?.["workspaces"] !== undefined
-  );
+  if (existsSync(join(directory, "pnpm-workspace.yaml"))) return true;
+  try {
+    return readManifest(directory)?.["workspaces"] !== undefined;
+  } catch {
+    return false; // An unreadable package.json in a parent directory does not concern the project.
+  }
 }
 
 function declaredIn(directory: string): Name | undefined {

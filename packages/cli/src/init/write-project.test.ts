@@ -74,6 +74,7 @@ test("an invalid package.json is reported, and nothing is written", async (t) =>
   assert.deepEqual([code, error], [1, "manifest-unreadable"]);
   assert.match(message, /package\.json cannot be read: /);
   assert.throws(() => read("src/services.ts"));
+  assert.equal((await init("my-app")).services, "src/services.ts");
 });
 
 test("the commands use the package manager of the project or its workspace", async (t) => {
