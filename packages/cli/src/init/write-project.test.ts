@@ -11,13 +11,16 @@ function project(t, files = {}) {
   t.after(() => rmSync(directory, { recursive: true, force: true }));
   for (const [path, text] of Object.entries(files)) {
     mkdirSync(dirname(join(directory, path)), { recursive: true });
-    writeFileSync(join(directory, path), typeof text === "string" ? text : JSON.stringify(text));
+    writeFileSync(
+      join(directory, path),
+      typeof text === "string" || Buffer.isBuffer(text) ? text : JSON.stringify(text),
+    );
   }
   const init = async (path = ".") => {
     const { code, stdout, stderr } = await runHere(["init", path, "--no-install", "--json"], { directory });
     return code === 0 ? JSON.parse(stdout) : { code, ...JSON.parse(stderr) };
   };
-  return { init, read: (path) => readFileSync(join(directory, path), "utf8") };
+  return { init, read: (path, encoding = "utf8") => readFileSync(join(directory, path), encoding) };
 }
 
 test("an empty directory gets a project, and a second run changes nothing", async (t) => {
@@ -187,4 +190,10 @@ test("a later run keeps the services file that the dev script names", async (t) 
     const { services, written } = await init();
     assert.deepEqual([services, written], [path, [".gitignore"]]);
   }
+});
+
+test("a .gitignore that is not UTF-8 keeps its bytes", async (t) => {
+  const { init, read } = project(t, { ".gitignore": Buffer.from("# café\n", "latin1") });
+  await init();
+  assert.match(read(".gitignore", "latin1"), /^# café\nnode_modules/);
 });

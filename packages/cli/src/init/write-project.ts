@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
 import { CliError } from "../cli-error.ts";
@@ -33,35 +33,35 @@ export function writeProject(project: ProjectInfo, sample: Sample): WrittenProje
   const hasTest = isFirstRun || exists(sample.test.path);
   const test = addScript("test", hasTest ? sample.test.script : (project.scripts["test"] ?? "node --test"));
 
-  const files = new Map<string, string>();
+  const files = new Map<string, string | Buffer>();
   if (Object.keys(added).length > 0) {
     const updated = { ...manifest, scripts: { ...manifest.scripts, ...added } };
     files.set("package.json", formatManifest(updated, readText(join(directory, "package.json"))));
   }
-  files.set(".gitignore", withLines(readText(join(directory, ".gitignore")) ?? "", IGNORED));
+  const ignored = exists(".gitignore") ? readFileSync(join(directory, ".gitignore")) : Buffer.alloc(0);
+  const addition = missingLines(ignored.toString(), IGNORED);
+  // The existing bytes are kept, because they may not be UTF-8.
+  if (addition !== "") files.set(".gitignore", Buffer.concat([ignored, Buffer.from(addition)]));
   if (isFirstRun) files.set(sample.services, servicesSource(sample));
   if (isFirstRun && !exists(sample.test.path)) files.set(sample.test.path, testSource(sample));
   if (project.isEmpty) files.set("tsconfig.json", TSCONFIG);
 
-  const written: string[] = [];
-  for (const [path, text] of files) if (write(join(directory, path), text)) written.push(path);
-  return { written, scripts: { dev, test } };
+  for (const [path, contents] of files) write(join(directory, path), contents);
+  return { written: [...files.keys()], scripts: { dev, test } };
 }
 
-function withLines(text: string, lines: readonly string[]): string {
+function missingLines(text: string, lines: readonly string[]): string {
   const known = new Set(text.split("\n").map((line) => line.trim().replaceAll(/^\/|\/$/g, "")));
   const missing = lines.filter((line) => !known.has(line.replace(/\/$/, "")));
   const newline = text.includes("\r\n") ? "\r\n" : "\n";
   const separator = text === "" || text.endsWith("\n") ? "" : newline;
-  return missing.length === 0 ? text : text + separator + missing.join(newline) + newline;
+  return missing.length === 0 ? "" : separator + missing.join(newline) + newline;
 }
 
-/** Writes the file unless it already has these contents. Returns true if it was written. */
-function write(file: string, text: string): boolean {
-  if (readText(file) === text) return false;
+function write(file: string, contents: string | Buffer): void {
   try {
     mkdirSync(dirname(file), { recursive: true });
-    writeFileSync(file, text);
+    writeFileSync(file, contents);
   } catch (error) {
     throw new CliError("project-not-written", `Cannot write ${file}: ${(error as Error).message}`, {
       exitCode: ExitCode.failed,
@@ -69,5 +69,4 @@ function write(file: string, text: string): boolean {
       cause: error,
     });
   }
-  return true;
 }
