@@ -79,6 +79,31 @@ test("ctx methods log one warning for all invocations", async () => {
   ]);
 });
 
+test("ctx methods warn once about an idempotency key that identifies nothing", async () => {
+  const warnings = [];
+  const keys = service("keys", {
+    run: async (ctx, key) => {
+      await ctx.call(plain.run, undefined, { idempotencyKey: key });
+      await ctx.send(plain.run, undefined, { id: key });
+      ctx.emit(event("paid"), 1, { id: key });
+    },
+  });
+  await using engine = await createTestEngine({
+    services: [plain, keys],
+    replay: "always",
+    log: ({ message }) => warnings.push(/ctx\.[^,]*/.exec(message)?.[0]),
+  });
+  const shared = [Number.NaN, false, Infinity];
+  for (const key of [undefined, null, 0, 17n, "false", ...shared, ...shared])
+    await engine.call(keys.run, key);
+  assert.deepEqual(
+    warnings,
+    shared.flatMap((key) =>
+      ["call", "send", "emit"].map((name) => `ctx.${name}: the idempotency key is ${key}`),
+    ),
+  );
+});
+
 test("an embedded engine and a server pass unknown names to onWarning", async () => {
   using folder = new TemporaryDirectory();
   const { pairs, warn: onWarning } = collector();

@@ -13,7 +13,7 @@ import { EMIT_OPTIONS } from "../definition/option-names.ts";
 import { UsageError } from "../errors.ts";
 import type { Entry } from "../replay/commands.ts";
 import type { Operation } from "../replay/operations.ts";
-import { checkOptionNames } from "../replay/option-warnings.ts";
+import { checkOptionNames, warnOfSharedKey } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
 import type { EmitOptions, WaitForOptions } from "../stream-types.ts";
 import { optionalText, textFrom } from "./arguments.ts";
@@ -34,7 +34,9 @@ export function emitEvent(
   const key =
     chosen ??
     (keyOf === undefined ? "" : textFrom(keyOf(payload as never), `The key of the event "${name}"`));
-  const id = optionalText(options?.id ?? options?.idempotencyKey, "The option id");
+  const rawId = options?.id ?? options?.idempotencyKey;
+  const id = optionalText(rawId, "The option id");
+  warnOfSharedKey(session, rawId, "ctx.emit");
   const scope = scopeFrom(session.start, options);
   const value = session.values.encode(payload, `event "${name}"`, { kind: "event", name, key, ...scope });
   const problem = eventProblem({ name, key, id }, value.length);

@@ -34,7 +34,7 @@ import { RUN_OPTIONS, CALL_OPTIONS, SEND_OPTIONS, WAIT_FOR_OPTIONS } from "../de
 import { UsageError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import type { Operation, Reader } from "../replay/operations.ts";
-import { checkOptionNames } from "../replay/option-warnings.ts";
+import { checkOptionNames, warnOfSharedKey } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
 import { inputOf, readWithoutValue, scopeOf } from "../replay/stored-values.ts";
 import type { StandardSchema } from "../standard-schema.ts";
@@ -236,6 +236,7 @@ export class HandlerContext implements Context {
     );
     const headers = headersFrom(options?.headers);
     const idempotencyKey = idempotencyKeyFrom(options?.idempotencyKey, "idempotencyKey");
+    warnOfSharedKey(session, options?.idempotencyKey, "ctx.call");
     checkOptionNames(session, options, CALL_OPTIONS, "ctx.call");
     const idId = session.nextCompletionId(this.call);
     const build = (completionId: number) =>
@@ -300,6 +301,7 @@ export class HandlerContext implements Context {
     const start = this.#startAfter(options?.delay ?? undefined, "delay");
     const headers = headersFrom(options?.headers);
     const idempotencyKey = idempotencyKeyFrom(options?.id, "id");
+    warnOfSharedKey(session, options?.id, "ctx.send");
     const build = (invocationIdCompletionId: number) =>
       ({
         type: MessageType.OneWayCall,

@@ -1,11 +1,18 @@
-import { warnOfUnknownOptions, type OptionNames, type StartMessage } from "@holdfast/protocol";
+import {
+  isFirstWarning,
+  warnOfUnknownOptions,
+  type OptionNames,
+  type StartMessage,
+} from "@holdfast/protocol";
 
 import type { Environment } from "./environment.ts";
 import { logWarning } from "./failure.ts";
 
+type Attempt = { readonly start: StartMessage; readonly environment: Environment };
+
 /** Logs a warning about each unknown option of a `ctx` method, once for all the invocations that share a log. */
 export function checkOptionNames(
-  attempt: { readonly start: StartMessage; readonly environment: Environment },
+  attempt: Attempt,
   options: unknown,
   names: OptionNames<Record<string, unknown>>,
   where: string,
@@ -18,4 +25,18 @@ export function checkOptionNames(
     (message) => logWarning(attempt, message),
     attempt.environment.log,
   );
+}
+
+/**
+ * Warns once per handler about an idempotency key that unrelated operations would share. It is not rejected, because the
+ * journal of an in-flight invocation can contain it.
+ */
+export function warnOfSharedKey(attempt: Attempt, key: unknown, where: string): void {
+  if (typeof key !== "boolean" && (typeof key !== "number" || Number.isFinite(key))) return;
+  const { service, handler } = attempt.start;
+  const message =
+    `${where}: the idempotency key is ${key}, so unrelated operations are treated as duplicates. ` +
+    "Pass a string that identifies the operation, or undefined.";
+  if (isFirstWarning(attempt.environment.log, `${service}/${handler} ${message}`))
+    logWarning(attempt, message);
 }
