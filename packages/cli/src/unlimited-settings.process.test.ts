@@ -1,19 +1,22 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { service } from "@holdfast/sdk";
+import { service, workflow } from "@holdfast/sdk";
+import { z } from "zod";
 
 import { partitionedServer } from "./testing/partitioned-server.ts";
 import { runHere } from "./testing/run-here.ts";
 
 const mail = service("mail", { deliver: async () => "sent" });
+const signup = workflow("signup", { promises: { approval: z.boolean() } }, async () => {});
 
 test("a partitioned server with unlimited settings", async (parent) => {
-  const { server, client } = await partitionedServer(parent, [mail], {
+  const { server, client } = await partitionedServer(parent, [mail, signup], {
     "partitions.count": 2,
     "retry.maxAttempts": "Infinity",
     "retry.maxInterval": "Infinity",
     "retention.idempotency": "Infinity",
+    "retention.workflow": "Infinity",
     "limits.stateBytesMax": "Infinity",
     "session.attemptsMax": "Infinity",
   });
@@ -26,6 +29,15 @@ test("a partitioned server with unlimited settings", async (parent) => {
     assert.match(await printed("limits"), /limits\.stateBytesMax +unlimited/);
     const { retry_policy: policy } = await (await fetch(`${server.adminUrl}/v3/services/mail`)).json();
     assert.equal(policy.max_attempts, undefined);
+  });
+
+  await parent.test("shows no expiry date", async () => {
+    const { invocationId } = await client.send(mail.deliver, undefined, { idempotencyKey: "a" });
+    assert.match(await printed("invocations", "describe", invocationId), /Retained until:? +no expiry/);
+    const notes = async (...args: string[]) => (await runHere(args, { variables, now: Date.now })).stderr;
+    assert.match(await notes("promises", "resolve", "signup/ada", "approval", "true"), /workflow starts\./);
+    assert.match(await notes("promises", "list", "signup/ada"), /do not expire/);
+    assert.match(await printed("promises", "peek", "signup/ada", "approval"), /Retained until:? +no expiry/);
   });
 
   await parent.test("reports no unknown option", () => {

@@ -519,6 +519,7 @@ export {
 export {
   expectedNumber,
   formatInvalid,
+  isUnlimitedTime,
   limitOption,
   readNumber,
   UNLIMITED,

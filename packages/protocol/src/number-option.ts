@@ -7,6 +7,11 @@ import { durationAmbiguity, parseDuration } from "./duration.ts";
  */
 export const UNLIMITED: number = 2 ** 52;
 
+/** Returns true if an ISO 8601 time is the end of an unlimited period. */
+export function isUnlimitedTime(iso: string | undefined): boolean {
+  return Date.parse(iso ?? "") >= UNLIMITED;
+}
+
 export type NumberRule = {
   readonly unit: "bytes" | "ms" | "count";
   readonly min: number;

@@ -1,4 +1,4 @@
-import { formatDuration } from "@holdfast/protocol";
+import { formatDuration, isUnlimitedTime } from "@holdfast/protocol";
 
 const SECOND = 1_000;
 
@@ -20,4 +20,9 @@ export function relativeTime(iso: string | undefined, now: number): string | und
 export function fullTime(iso: string | undefined, now: number): string | undefined {
   const relative = relativeTime(iso, now);
   return relative === undefined ? undefined : `${iso} (${relative})`;
+}
+
+/** Formats the end of a retention period. */
+export function retentionEnd(iso: string | undefined, now: number): string | undefined {
+  return isUnlimitedTime(iso) ? "no expiry" : fullTime(iso, now);
 }

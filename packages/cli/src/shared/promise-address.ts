@@ -4,6 +4,7 @@ import type { AdminClient, PromisePeek, PromiseSettled } from "@holdfast/client"
 import {
   errorCatalogue,
   isSameJson,
+  isUnlimitedTime,
   parseAwakeableId,
   shownLine,
   type FlowControl,
@@ -116,9 +117,10 @@ export async function warnIfNotStarted(
   const promise = await admin.promise(service, key, name, flow).catch(() => undefined);
   if (promise?.unclaimedUntil === undefined) return;
   const outcome = promise.status === "rejected" ? "rejection" : "value";
+  const deadline = isUnlimitedTime(promise.unclaimedUntil) ? "" : ` before ${promise.unclaimedUntil}`;
   out.warnings([
     shownLine(`Workflow "${service}" has not been started for key "${key}". `) +
-      `The ${outcome} applies only if the workflow starts before ${promise.unclaimedUntil}.`,
+      `The ${outcome} applies only if the workflow starts${deadline}.`,
   ]);
 }
 

@@ -1,7 +1,7 @@
 /** The invocation details page. Shows why the invocation is waiting, the available actions, and its history. */
 
 import type { InvocationDetail } from "@holdfast/client";
-import { counted } from "@holdfast/protocol";
+import { counted, isUnlimitedTime } from "@holdfast/protocol";
 import {
   CopyButton,
   Facts,
@@ -249,7 +249,7 @@ function factsOf(detail: InvocationDetail, now: number): readonly Fact[] {
       ),
     ],
     ["Idempotency key", named(detail.idempotencyKey)],
-    ["Retained until", time(detail.retentionUntil)],
+    ["Retained until", isUnlimitedTime(detail.retentionUntil) ? "no expiry" : time(detail.retentionUntil)],
   ];
 }
 

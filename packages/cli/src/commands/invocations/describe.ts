@@ -25,7 +25,7 @@ import { ONE_HELP, oneInvocation } from "../../invocations/selection.ts";
 import { statusCell } from "../../invocations/summary-table.ts";
 import type { Output } from "../../output/output.ts";
 import type { Cell } from "../../output/table.ts";
-import { fullTime, relativeTime } from "../../output/time.ts";
+import { fullTime, relativeTime, retentionEnd } from "../../output/time.ts";
 import { previewText } from "../../output/value.ts";
 import { showBlockers, showSlotHolders } from "../../shared/blockers.ts";
 import { connectTo } from "../../shared/connect-to.ts";
@@ -143,7 +143,7 @@ function show(detail: InvocationDetail, audit: readonly AuditEntry[], out: Outpu
     ["Started", fullTime(detail.startedAt, now)],
     ["Completed", fullTime(detail.completedAt, now)],
     ["Time", timeText(detail, now)],
-    ["Retained until", fullTime(detail.retentionUntil, now)],
+    ["Retained until", retentionEnd(detail.retentionUntil, now)],
     ["Attempt", attempt > 0 ? `${attempt}${retries}` : undefined],
     ["Next retry", fullTime(detail.nextRetryAt, now)],
     ["Deployment", detail.deployment],

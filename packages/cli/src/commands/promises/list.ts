@@ -1,5 +1,5 @@
 import type { AdminClient } from "@holdfast/client";
-import type { OpenDecision, PromiseInfo } from "@holdfast/protocol";
+import { isUnlimitedTime, type OpenDecision, type PromiseInfo } from "@holdfast/protocol";
 
 import { readFlow } from "../../calling/call-options.ts";
 import { defineCommand, type Command } from "../../command.ts";
@@ -41,10 +41,9 @@ export const list: Command = defineCommand({
       out.list(promises, columns, "No promises found.");
       const [first] = promises.flatMap(({ unclaimedUntil }) => unclaimedUntil ?? []).toSorted();
       const until = relativeTime(first, out.now);
+      const expiry = isUnlimitedTime(first) ? "do not expire" : `the first one expires ${until}`;
       if (until !== undefined)
-        out.note(
-          `The workflow has not started. Its settled promises are retained, and the first one expires ${until}.`,
-        );
+        out.note(`The workflow has not started. Its settled promises are retained, and ${expiry}.`);
     });
   },
 });

@@ -1,6 +1,6 @@
 import { readFlow } from "../../calling/call-options.ts";
 import { defineCommand, type Command } from "../../command.ts";
-import { fullTime } from "../../output/time.ts";
+import { fullTime, retentionEnd } from "../../output/time.ts";
 import { previewText } from "../../output/value.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 import { promiseAddress, promiseArgs, promiseOptions, statusCell } from "../../shared/promise-address.ts";
@@ -29,7 +29,7 @@ export const peek: Command = defineCommand({
         ["Value", promise.value === undefined ? undefined : previewText(promise.value)],
         ["Failure", promise.failure?.message],
         ["Completed", fullTime(promise.completedAt, out.now)],
-        ["Retained until", fullTime(promise.unclaimedUntil, out.now)],
+        ["Retained until", retentionEnd(promise.unclaimedUntil, out.now)],
         ["Awaited by", promise.waiting.length > 0 ? promise.waiting.join(", ") : undefined],
       ]),
     );
