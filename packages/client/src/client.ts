@@ -47,7 +47,7 @@ import {
 } from "./promise-handle.ts";
 import { Servers } from "./servers.ts";
 import { cancelStream, createStreamToken, readStream } from "./streams.ts";
-import { inputBody, Transport, utf8Header, type RequestOptions } from "./transport.ts";
+import { bearerHeader, inputBody, Transport, utf8Header, type RequestOptions } from "./transport.ts";
 import { DECODED_VALUES, EXACT_VALUES } from "./value-format.ts";
 
 /** Options for `connect`. */
@@ -357,11 +357,9 @@ function transportTo(
 ): Transport {
   const send = options.fetch ?? defaultFetch;
   if (typeof send !== "function") throw new TypeError("connect: fetch must be a function.");
-  const authorization =
-    token === undefined || token === null ? {} : { authorization: `Bearer ${token.trim()}` };
   return new Transport({
     servers: new Servers(urls, send),
-    headers: { ...options.headers, ...authorization },
+    headers: { ...options.headers, ...bearerHeader(token) },
     overloadRetries: limitOption(options.overloadRetries, "connect: overloadRetries", "count", 0),
     values: options.exactValues === true ? EXACT_VALUES : DECODED_VALUES,
   });

@@ -1,5 +1,6 @@
 /** The errors that the client throws. */
 import {
+  decodeValue,
   IngressHeader,
   MarkedError,
   markErrorClasses,
@@ -8,7 +9,7 @@ import {
   type ProblemJson,
 } from "@holdfast/protocol";
 
-import { DECODED_VALUES, type ValueFormat } from "./value-format.ts";
+import type { ValueFormat } from "./value-format.ts";
 
 /** The fields of a HoldfastClientError. */
 export interface ClientErrorDetails {
@@ -123,10 +124,7 @@ export function retryAfterMs({ headers }: Response): number | undefined {
 const BODY_SHOWN_MAX = 200;
 
 /** Parses the error in a response body. Returns undefined if the response did not come from Holdfast. */
-export function problemIn(
-  text: string,
-  parse: ValueFormat["parse"] = DECODED_VALUES.parse,
-): ProblemJson | undefined {
+export function problemIn(text: string, parse: ValueFormat["parse"] = JSON.parse): ProblemJson | undefined {
   let body: unknown;
   try {
     body = parse(text);
@@ -139,7 +137,7 @@ export function problemIn(
 }
 
 /** Decodes a value whose stored form is embedded in other JSON. */
-export function revive(stored: unknown, { decode }: ValueFormat = DECODED_VALUES): unknown {
+export function revive(stored: unknown, decode: ValueFormat["decode"] = decodeValue): unknown {
   return decode(new TextEncoder().encode(JSON.stringify(stored)));
 }
 

@@ -3,6 +3,7 @@ import { test } from "node:test";
 
 import { Servers } from "./servers.ts";
 import { Transport } from "./transport.ts";
+import { DECODED_VALUES } from "./value-format.ts";
 
 /** Returns a transport to a fake server that rejects the first `rejections` requests. */
 function rejecting(rejections: number, { source = "ingress", seconds = "0", overloadRetries = 2 } = {}) {
@@ -17,6 +18,7 @@ function rejecting(rejections: number, { source = "ingress", seconds = "0", over
   const transport = new Transport({
     servers: new Servers("http://server.test", send),
     headers: {},
+    values: DECODED_VALUES,
     overloadRetries,
   });
   return { seen, call: (signal?: AbortSignal) => transport.json(["a", "b"], { method: "POST", signal }) };

@@ -110,7 +110,7 @@ function peekOf<Value>({ values }: Transport, state: PromiseState): PromisePeek<
     case "resolved":
       return {
         ok: true,
-        value: (state.value === undefined ? undefined : revive(state.value, values)) as Value,
+        value: (state.value === undefined ? undefined : revive(state.value, values.decode)) as Value,
       };
     case "rejected":
       return { ok: false, reason: "rejected", ...state.failure };

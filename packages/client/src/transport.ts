@@ -4,14 +4,13 @@ import { finiteJson, requireRawBytes, stringifyExactJson, type AnyHandlerRef } f
 import { errorFromResponse, HoldfastClientError } from "./errors.ts";
 import { retryOverloaded } from "./overload.ts";
 import type { Servers } from "./servers.ts";
-import { DECODED_VALUES, type ValueFormat } from "./value-format.ts";
+import type { ValueFormat } from "./value-format.ts";
 
 export interface TransportOptions {
   readonly servers: Servers;
   /** See the option of `connect`. */
   readonly overloadRetries?: number | undefined;
-  /** Default: `DECODED_VALUES`. */
-  readonly values?: ValueFormat;
+  readonly values: ValueFormat;
   /** Headers to send with every request. */
   readonly headers: Readonly<Record<string, string>>;
 }
@@ -37,7 +36,7 @@ export class Transport {
 
   constructor(options: TransportOptions) {
     this.#options = options;
-    this.values = options.values ?? DECODED_VALUES;
+    this.values = options.values;
   }
 
   /** Returns a copy that adds these headers to every request. */
@@ -114,6 +113,10 @@ function sendable(headers: Readonly<Record<string, string>>): Record<string, str
     );
   }
   return Object.fromEntries(new Map(given.map((header) => [header[0].toLowerCase(), header])).values());
+}
+
+export function bearerHeader(token: string | undefined): Record<string, string> {
+  return token === undefined || token === null ? {} : { authorization: `Bearer ${token.trim()}` };
 }
 
 /** Returns the body of a call to the handler. A raw handler receives the input's bytes without encoding. */

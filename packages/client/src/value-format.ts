@@ -3,6 +3,7 @@ import {
   decodeValue,
   encodeValue,
   parseExactJson,
+  scheduleJson,
   stringifyExactJson,
   ValueDecodeError,
 } from "@holdfast/protocol";
@@ -13,9 +14,16 @@ export interface ValueFormat {
   /** `what` names the value in an UnstorableValueError. */
   readonly encode: (value: unknown, what: string) => Uint8Array;
   readonly decode: (bytes: Uint8Array) => unknown;
+  /** Converts the options of a schedule to the fields of a request. */
+  readonly scheduleJson: (options: { readonly input?: unknown }) => object;
 }
 
-export const DECODED_VALUES: ValueFormat = { parse: JSON.parse, encode: encodeValue, decode: decodeValue };
+export const DECODED_VALUES: ValueFormat = {
+  parse: JSON.parse,
+  encode: encodeValue,
+  decode: decodeValue,
+  scheduleJson,
+};
 
 export const EXACT_VALUES: ValueFormat = {
   parse: parseExactJson,
@@ -29,4 +37,5 @@ export const EXACT_VALUES: ValueFormat = {
       throw new ValueDecodeError("The stored value is not JSON in UTF-8", { cause });
     }
   },
+  scheduleJson: (options) => options,
 };

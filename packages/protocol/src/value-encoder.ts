@@ -11,7 +11,8 @@ import { isValueTag } from "./value-tags.ts";
 export const VALUE_DEPTH_MAX = 500;
 
 const EMPTY = new Uint8Array(0);
-const sharedWriter = new ProtobufWriter();
+/** Marked as pure, so that a bundle without `encodeValue` omits the writer. */
+const sharedWriter = /* @__PURE__ */ new ProtobufWriter();
 const textEncoder = new TextEncoder();
 /** Longer strings get their own buffer, because the shared one would have to reserve three bytes per character. */
 const SHARED_TEXT_MAX = 2048;

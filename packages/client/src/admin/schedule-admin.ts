@@ -1,11 +1,9 @@
-import { scheduleJson, type Schedules } from "@holdfast/protocol";
+import type { Schedules } from "@holdfast/protocol";
 
 import type { Transport } from "../transport.ts";
-import { EXACT_VALUES } from "../value-format.ts";
 
 export function scheduleAdmin(transport: Transport): Schedules {
-  const toJson = (options: { readonly input?: unknown }): object =>
-    transport.values === EXACT_VALUES ? options : scheduleJson(options);
+  const toJson = transport.values.scheduleJson;
   return {
     create: async (name, { service, handler }, options) =>
       transport.exchange("POST", ["schedules"], { ...toJson(options), name, service, handler }),

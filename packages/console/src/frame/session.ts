@@ -1,11 +1,6 @@
 /** The session with the server that served the console, including its token. */
-import {
-  connectAdmin,
-  HoldfastClientError,
-  type AdminClient,
-  type Identity,
-  type Role,
-} from "@holdfast/client";
+import { HoldfastClientError, type AdminClient, type Identity, type Role } from "@holdfast/client";
+import { connectExactAdmin } from "@holdfast/client/exact-admin";
 import { roleCovers } from "@holdfast/protocol";
 import { ADDRESS, defineSession } from "@holdfast/ui";
 import { createContext } from "preact";
@@ -39,11 +34,7 @@ export function useMay(needs: Role): boolean {
 }
 
 export function adminWith(token: string | undefined): AdminClient {
-  return connectAdmin({
-    adminUrl: ADDRESS,
-    exactValues: true,
-    ...(token === undefined ? {} : { adminToken: token }),
-  });
+  return connectExactAdmin(ADDRESS, token);
 }
 
 export function isUnauthorized(error: unknown): boolean {
