@@ -8,31 +8,8 @@ import { stateOf } from "../parts/invocation-state.ts";
 export function consoleSearch(admin: AdminClient): Search {
   return {
     subjects: "IDs, keys, tags, services, errors",
-    find: async (text) => {
-      const { items } = await admin.search(text);
-      return [
-        ...(await Promise.all(items.map((result) => withWorkflowRun(admin, result)))),
-        errorSearch(text),
-      ];
-    },
+    find: async (text) => [...(await admin.search(text)).items.map(itemOf), errorSearch(text)],
   };
-}
-
-/** Links a workflow key to its newest run. If no run is retained, the key's own page shows the remaining state. */
-async function withWorkflowRun(admin: AdminClient, result: SearchResult): Promise<SearchItem> {
-  const item = itemOf(result);
-  if (result.kind !== "key" || result.serviceKind !== "workflow") return item;
-  const { service, key, scope } = result;
-  const { handlers } = await admin.services.get(service);
-  const handler = handlers.find(({ kind }) => kind === "run")?.name ?? "run";
-  const { items } = await admin.invocations.list({
-    service,
-    handler,
-    key,
-    ...(scope !== undefined && { scope }),
-  });
-  const run = items.find((each) => each.scope === scope);
-  return run === undefined ? item : { ...item, state: stateOf(run), href: linkTo(["invocations", run.id]) };
 }
 
 /** Error messages have no index, so they are searched only if the user selects this item. */
@@ -67,7 +44,10 @@ function itemOf(result: SearchResult): SearchItem {
         title: `${service}/${key}`,
         detail: `${isWorkflow ? "Workflow" : "Object"}${scope === undefined ? "" : ` in scope ${scope}`}`,
         icon: "key",
-        href: linkTo(["objects", service, key], { scope }),
+        href:
+          result.runId === undefined
+            ? linkTo(["objects", service, key], { scope })
+            : linkTo(["invocations", result.runId]),
       };
     }
     case "tag": {

@@ -45,7 +45,7 @@ describe("the search box", IN_BROWSER, () => {
       await search(page, text);
       await page.getByRole("option", { name }).click();
     };
-    await open("web@", /^deploy\/web@42 .*Workflow/);
+    await open("web@", /^deploy\/web@42 Workflow/);
     await heading(page, "deploy/web@42/run");
     await open("card declined", /^Errors that contain/);
     await summary(page, "1 invocation");

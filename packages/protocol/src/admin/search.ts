@@ -18,6 +18,8 @@ export type SearchResult =
       readonly key: string;
       readonly scope?: string;
       readonly serviceKind: "object" | "workflow";
+      /** The invocation ID of a workflow's newest run, if that run is retained. */
+      readonly runId?: string;
     }
   | {
       readonly kind: "tag";

@@ -1,6 +1,6 @@
 /** Searches the keys of objects and workflows. A key exists while it has state or a retained invocation. */
 
-import { objectKey, splitObjectKey, type ObjectName, type Tables } from "@holdfast/engine";
+import { objectKey, runOf, splitObjectKey, type ObjectName, type Tables } from "@holdfast/engine";
 import type { KeyQuery } from "@holdfast/storage";
 
 import { listed } from "../../base/shown-length.ts";
@@ -34,12 +34,15 @@ export async function matchKeys(
     if (row !== undefined) names.push(row.target);
   }
   for (const query of queries) names.push(...(await keysWithState(engine, query)));
-  return names.flatMap(({ service, key, scope }): readonly Match[] => {
+  return names.flatMap((found): readonly Match[] => {
+    const { service, key, scope } = found;
     const serviceKind = keyedKind(tables, service);
     if (serviceKind === undefined) return [];
     const isExact = queries.some((query) => query.prefix === key && service === (query.service ?? service));
     const name = { service, key: listed(key), ...(scope === undefined ? {} : { scope }) };
-    return [{ rank: isExact ? RANKS.exact : RANKS.prefix, result: { kind: "key", ...name, serviceKind } }];
+    const run = serviceKind === "workflow" ? runOf(tables, found) : undefined;
+    const result = { kind: "key", ...name, serviceKind, ...(run && { runId: run.id }) } as const;
+    return [{ rank: isExact ? RANKS.exact : RANKS.prefix, result }];
   });
 }
 

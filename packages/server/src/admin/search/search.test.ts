@@ -26,6 +26,7 @@ let harness: QueryHarness;
 let admin: ReturnType<typeof adminAt>;
 let charged: string;
 let looked: string;
+let signedUp: string;
 
 async function run(path: string, input: unknown, idempotencyKey: string): Promise<string> {
   const sent = await harness.call(`${path}/send`, input, { "idempotency-key": idempotencyKey });
@@ -53,7 +54,8 @@ before(async () => {
   looked = await run("/cart/ada/look", null, "visit-1");
   await run(`/cart/${encodeURIComponent("a_%🙂/x")}/look`, null, "visit-2");
   await admin(`/invocations/${await run("/cart/grace/fill", null, "visit-3")}/purge`, {});
-  await harness.until(await harness.send("/signup/adele/run"), "completed");
+  signedUp = await harness.send("/signup/adele/run");
+  await harness.until(signedUp, "completed");
 });
 after(async () => {
   for (const cleanup of cleanups) await cleanup();
@@ -74,7 +76,7 @@ for (const place of ["before a checkpoint", "after a checkpoint"]) {
     it("finds keys without state, keys without invocations, and completed workflows", async () => {
       assert.deepEqual(await found("cart/ad"), ["key cart ada object"]);
       assert.deepEqual(await found("gra"), ["key cart grace object"]);
-      assert.deepEqual(await found("ade"), ["key signup adele workflow"]);
+      assert.deepEqual(await found("ade"), [`key signup adele workflow ${signedUp}`]);
     });
 
     it("lists exact matches first", async () => {
