@@ -61,7 +61,7 @@ export function useValueForm(schema: unknown, label: string): ValueForm {
       return;
     }
     const { value, problems: open } = valueOf(field, draft);
-    setJson(value === undefined || open.size > 0 ? exampleOf(schema) : JSON.stringify(value, null, 2));
+    setJson(value === undefined || open.size > 0 ? exampleOf(schema) : textOf(value));
   };
   return {
     read,

@@ -7,7 +7,7 @@ import { useState } from "preact/hooks";
 
 import { typedJson } from "../forms/typed-json.ts";
 import { useIdentity, useMay, useSession, withReason } from "../frame/session.ts";
-import { editableText } from "../parts/value-text.ts";
+import { textOf } from "../parts/value-text.ts";
 import type { Restart } from "./run-again.tsx";
 
 type Offer = ActionOffer & { readonly action: InvocationAction };
@@ -144,7 +144,7 @@ function Restarts({
   const editing: Restart = {
     title: "Restart with a different input?",
     fromCommand: result === "failure" ? "failed" : 0,
-    input: editableText(json),
+    input: textOf(json),
   };
   return (
     <>

@@ -20,7 +20,7 @@ import { useMay, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { FailureText } from "../parts/failure-text.tsx";
 import { Moment } from "../parts/names.tsx";
-import { editableText } from "../parts/value-text.ts";
+import { textOf } from "../parts/value-text.ts";
 import { EntryValue } from "./entry-value.tsx";
 import { journalRows, type JournalRow } from "./journal-rows.ts";
 import type { Restart } from "./run-again.tsx";
@@ -232,7 +232,7 @@ function Restarts({
   if (commandIndex === 0 || type === "Output") return null;
   const step = shownLine(`${what} ${name}`);
   const json = outcome?.value?.json;
-  const result = editableText(json);
+  const result = textOf(json);
   return (
     <div class="actions">
       <button onClick={() => onRestart({ title: `Restart from ${step}?`, fromCommand: commandIndex - 1 })}>

@@ -10,7 +10,7 @@ import { useState } from "preact/hooks";
 import { typedJson } from "../forms/typed-json.ts";
 import { StoredValue } from "../parts/stored-value.tsx";
 import { Problem, useWork } from "../parts/use-work.tsx";
-import { editableText, previewOf, textOf } from "../parts/value-text.ts";
+import { previewOf, textOf } from "../parts/value-text.ts";
 
 type Change = { readonly entries?: Readonly<Record<string, unknown>>; readonly remove?: readonly string[] };
 
@@ -59,7 +59,7 @@ export function EntryEditor({ state, entry, save, read, onDone }: EntryEditorPro
             name="value"
             rows={5}
             spellcheck={false}
-            defaultValue={entry === undefined ? "" : editableText(state.entries[entry])}
+            defaultValue={entry === undefined ? "" : textOf(state.entries[entry])}
             aria-invalid={problem !== undefined}
           />
         </label>

@@ -6,13 +6,7 @@ export const LENGTH_MAX = 100_000;
 
 /** Returns the value as JSON, or "" if there is no value. */
 export function textOf(value: unknown): string {
-  return value === undefined ? "" : JSON.stringify(value, null, 2);
-}
-
-/** Like `textOf`, but does not indent a value that contains a Buffer, because whitespace marks a stored Buffer. */
-export function editableText(value: unknown): string {
-  const stored = stringifyExactJson(value);
-  return stored === JSON.stringify(value) ? textOf(value) : stored;
+  return value === undefined ? "" : stringifyExactJson(value, 2);
 }
 
 export function previewOf(text: string): ValuePreview {
