@@ -136,7 +136,7 @@ function Offers({ detail, onDone, onRestart }: ActionsProps): JSX.Element {
 
 /** The restart actions for a completed invocation. */
 function Restarts({
-  detail: { status, result, journalKept, restartedAs, journal, endedBy, attempt },
+  detail: { status, result, journalKept, restartedAs, journal, endedBy, cancelRequested, attempt },
   onRestart,
 }: Omit<ActionsProps, "onDone">): JSX.Element | null {
   if (status !== "completed" || !journalKept) return null;
@@ -152,7 +152,10 @@ function Restarts({
         <button onClick={() => onRestart(FROM_STOP)}>Restart where it stopped…</button>
       )}
       {result === "failure" && endedBy === undefined && (
-        <button class={restartedAs === undefined ? "main" : undefined} onClick={() => onRestart(FROM_FAILED)}>
+        <button
+          class={restartedAs === undefined && cancelRequested !== true ? "main" : undefined}
+          onClick={() => onRestart(FROM_FAILED)}
+        >
           Restart from failed step…
         </button>
       )}

@@ -10,6 +10,13 @@ import { ConsoleHarness } from "../testing/console-harness.ts";
 
 const work = service("work", {
   wait: async (ctx) => ctx.sleep("1h"),
+  book: async (ctx) => {
+    try {
+      await ctx.sleep("1h");
+    } catch {
+      throw new TerminalError("Could not cancel the booking");
+    }
+  },
   fail: async (_ctx, message: string) => {
     throw new TerminalError(message, { code: 409 });
   },
@@ -30,6 +37,17 @@ describe("cancelled invocations", IN_BROWSER, () => {
     await page.getByText("1 cancelled").waitFor();
     assert.equal(await page.locator("button.main").count(), 0);
     await press(page, "Restart…");
+    await page.getByRole("dialog").getByText("This invocation was cancelled.").waitFor();
+  });
+
+  test("a failed cleanup is shown as Failed regardless of its message, and its restart warns", async () => {
+    const id = await harness.send(["work", "book"]);
+    const page = await harness.open(`/invocations/${id}`);
+    await summary(page, /^Sleeping/);
+    await harness.holdfast.admin.invocations.cancel(id);
+    await summary(page, /^Failed after/);
+    assert.equal(await page.locator("button.main").count(), 0);
+    await press(page, "Restart from failed step…");
     await page.getByRole("dialog").getByText("This invocation was cancelled.").waitFor();
   });
 

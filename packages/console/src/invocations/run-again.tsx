@@ -40,7 +40,11 @@ type RunAgainProps = {
   readonly onClose: () => void;
 };
 
-export function RunAgain({ detail: { id, endedBy }, asked, onClose }: RunAgainProps): JSX.Element {
+export function RunAgain({
+  detail: { id, endedBy, cancelRequested },
+  asked,
+  onClose,
+}: RunAgainProps): JSX.Element {
   const { admin } = useSession();
   const [plan, setPlan] = useState<InvocationActionResponse>();
   const { isBusy, problem, perform, submitting } = useWork();
@@ -70,7 +74,7 @@ export function RunAgain({ detail: { id, endedBy }, asked, onClose }: RunAgainPr
     <Dialog isFinal aria-labelledby="run-again" onClose={onClose}>
       <Form class="run-again" onSubmit={submit}>
         <h2 id="run-again">{title}</h2>
-        {endedBy !== undefined && (
+        {(endedBy !== undefined || cancelRequested === true) && (
           <p class="notice retry">
             This invocation was {endedBy === "kill" ? "killed" : "cancelled"}. A restart performs the work
             that was stopped.

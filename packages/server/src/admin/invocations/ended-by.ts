@@ -3,13 +3,18 @@
 import { endedByRequest, type Invocation, type Tables } from "@holdfast/engine";
 import { KILLED, type InvocationSummary, type JournalEntryInfo } from "@holdfast/protocol";
 
+/** The status of a cancellation and of a kill. A cancelled handler that ends with another status has failed on its own. */
+const CONFLICT = 409;
+
 export function endedBy(row: Readonly<Invocation>): Pick<InvocationSummary, "endedBy"> {
-  if (row.result?.kind !== "failure" || !endedByRequest(row)) return {};
+  if (row.result?.kind !== "failure" || row.result.failure.code !== CONFLICT) return {};
   // This stored constant is the only record of a kill. An error that a handler throws has metadata, except with Restate's SDKs.
   const { message, metadata = [] } = row.result.failure;
   if (message === KILLED && metadata.length === 0) return { endedBy: "kill" };
   // A handler that ran without receiving a cancellation has thrown an error of its own, or that of a callee.
-  return row.attempt === 0 || row.cancelledInAttempt > 0 ? { endedBy: "cancel" } : {};
+  return row.cancelledInAttempt > 0 || (row.attempt === 0 && endedByRequest(row))
+    ? { endedBy: "cancel" }
+    : {};
 }
 
 /** Marks the calls whose callees were cancelled or killed. `journal` must start at the first entry. */
