@@ -37,7 +37,7 @@ export function serve({ keep, kept, open } = {}) {
     "GET /open": (_, response) => response.end(banner + open().join("\n")),
     "GET /items": (_, response) => response.end(banner + kept().map(digestOf).join("\n")),
   };
-  const server = createServer(async (request, response) => {
+  const respond = async (request, response) => {
     const { pathname, searchParams } = new URL(request.url, "http://application");
     try {
       await routes[`${request.method} ${pathname}`](request, response, Number(searchParams.get("ms")));
@@ -46,7 +46,8 @@ export function serve({ keep, kept, open } = {}) {
       if (!response.headersSent) response.writeHead(500);
       response.end(String(error));
     }
-  });
+  };
+  const server = createServer((request, response) => void respond(request, response));
   server.on("upgrade", acceptWebSocket);
   server.listen(process.env.PORT, process.env.HOST, () => note("start"));
   onStop(() => new Promise((resolve) => server.close(resolve)));

@@ -18,10 +18,11 @@ export function note(what, from = performance.timeOrigin) {
 
 /** Finishes pending work on SIGTERM before exiting, as most programs do. */
 export function onStop(finish) {
-  process.once("SIGTERM", async () => {
+  const stop = async () => {
     const from = Date.now();
     await finish();
     note("stop", from);
     process.exit(0);
-  });
+  };
+  process.once("SIGTERM", () => void stop());
 }

@@ -6,9 +6,7 @@ const life = String(process.hrtime.bigint());
 const STEPS = {
   serve: (address) =>
     void require("node:http")
-      .createServer(async ({ url }, response) =>
-        response.end(url.includes("?") ? await take(url.slice(2)) : life),
-      )
+      .createServer((request, response) => void respond(request, response))
       .listen(address.split(":")[1] ?? process.env.PORT, process.env.HOST),
   say: (text) => console.log(text),
   complain: (text) => console.error(text),
@@ -23,6 +21,10 @@ const STEPS = {
   read: (path) => readFileSync(path, "utf8"),
   fetch: async (url) => (await fetch(url)).text(),
 };
+
+async function respond({ url }, response) {
+  response.end(url.includes("?") ? await take(url.slice(2)) : life);
+}
 
 async function take(step) {
   const [name, value = ""] = step.split(/=(.*)/);
