@@ -43,6 +43,25 @@ describe("the copy of a database that is being written", { skip: needsLinux("/pr
     });
   }
 
+  for (const platform of ["darwin", "win32"] as const) {
+    it(`fails on ${platform} if a writer that cannot be paused holds the lock`, async (t) => {
+      const folder = new TemporaryDirectory();
+      using database = new DatabaseSync(folder.file("bank"));
+      database.exec("PRAGMA locking_mode = EXCLUSIVE; PRAGMA synchronous = OFF; CREATE TABLE t (b)");
+      const write = () => database.exec("INSERT INTO t VALUES (zeroblob(10000))");
+      // The write happens as soon as the copy waits for I/O.
+      const pids = () => {
+        queueMicrotask(write);
+        return [];
+      };
+      t.mock.property(process, "platform", platform);
+      await assert.rejects(
+        copyDatabase(Buffer.from(folder.file("bank")), false, folder.file("copy"), { pids, goOn: () => {} }),
+        { code: "backup_failed" },
+      );
+    });
+  }
+
   it("can be aborted midway", async () => {
     const folder = new TemporaryDirectory();
     using database = new DatabaseSync(folder.file("large"));

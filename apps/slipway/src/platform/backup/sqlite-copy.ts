@@ -65,8 +65,8 @@ export async function copyDatabase(
     const endings = ["", ...JOURNALS.filter((ending) => existsSync(beside(file, ending)))];
     for (const ending of endings)
       await copyFile(beside(file, ending), copy + ending, constants.COPYFILE_FICLONE);
-    // Windows cannot pause the writers, so the copy is consistent only if they happened to write nothing.
-    if (process.platform === "win32" && stampOf(file) !== before)
+    // Writers on Windows, or in a container on macOS, cannot be paused. The copy is consistent only if they wrote nothing.
+    if (process.platform !== "linux" && stampOf(file) !== before)
       throw new BackupError(
         "backup_failed",
         `The database ${file.toString()} changed while it was being copied.\nRetry, use WAL mode, or stop the application first.`,
