@@ -1,10 +1,11 @@
-import { closeSync, openSync, readFileSync, rmSync } from "node:fs";
+import { closeSync, existsSync, openSync, readFileSync, rmSync } from "node:fs";
 import type { Socket } from "node:net";
 import { join } from "node:path";
 
 import { onJson, sendJson } from "../../processes/json-lines.ts";
 import { killLeftovers, OWNER_VARIABLE } from "../../processes/leftovers.ts";
 import { holdAgain, startHeld } from "../../processes/lifeline.ts";
+import { LimitedLog } from "../../processes/limited-log.ts";
 import { signalGroup } from "../../processes/program.ts";
 import type {
   FromSupervisor,
@@ -19,6 +20,10 @@ export type { ProgramExit };
 
 /** The file in a program's directory that is used to locate its supervisor. */
 export const LINE_FILE = "lifeline";
+
+/** Windows terminates the shell of a killed supervisor, after which the shell's children cannot be identified. */
+const leavesOrphans = process.platform === "win32";
+const ORPHAN_ADVICE = "The old process may still be running. If so, end it in Task Manager";
 
 export interface SupervisedProgram extends Omit<ProgramRun, "exitFile"> {
   /**
@@ -75,6 +80,7 @@ export class SupervisedProcess {
     folder: string,
     { lingerMs, supervisorEnvironment, ...program }: SupervisedProgram,
   ): Promise<SupervisedProcess> {
+    if (leavesOrphans) warnOfOrphan(folder, program.log);
     const exitFile = exitFileIn(folder);
     rmSync(exitFile, { force: true });
     const errors = openSync(join(folder, "supervisor.log"), "w");
@@ -160,7 +166,7 @@ export class SupervisedProcess {
   #endOrphan(folder: string): ProgramExit {
     signalGroup(this.#running?.pid, "SIGKILL");
     killLeftovers(folder);
-    const reason = "its supervisor process was killed";
+    const reason = `its supervisor process was killed${leavesOrphans ? `. ${ORPHAN_ADVICE}` : ""}`;
     return { code: undefined, reason, at: Date.now(), wasAsked: false, note: this.note };
   }
 }
@@ -172,6 +178,15 @@ export function readExit(folder: string): ProgramExit | undefined {
   } catch {
     return undefined; // The program is still running, it was killed with its supervisor, or the disk was full.
   }
+}
+
+/** Logs a warning if the previous supervisor recorded no exit. This also covers a kill while Slipway was not running. */
+function warnOfOrphan(folder: string, logFile: string): void {
+  if (!existsSync(lineIn(folder)) || readExit(folder) !== undefined) return;
+  const log = new LimitedLog(logFile);
+  const cause = "the previous supervisor was killed, or Windows restarted";
+  log.note(`${new Date().toISOString()} warning: ${cause}. ${ORPHAN_ADVICE}.`);
+  log.close();
 }
 
 function lineIn(folder: string): string {
