@@ -269,6 +269,7 @@ describe("the edge proxy with unusual clients", () => {
 
     it(
       "receives the response of an instance that declines the rest of the upload",
+      // Under Wine, a reset discards unread data even between two plain sockets, so the proxy can only report a 502.
       { skip: needsLinux("reading a response after the connection is reset") },
       async () => {
         const port = await harness.serve((_, response) =>
