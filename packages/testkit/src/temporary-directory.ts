@@ -37,6 +37,7 @@ export class TemporaryDirectory implements Disposable {
 /** Creates a directory that is removed after the test `t`, and returns its path. */
 export function temporaryDirectory(t: { after(cleanUp: () => void): void }): string {
   const directory = new TemporaryDirectory();
-  t.after(() => directory[Symbol.dispose]());
+  // The inner hook runs after those that the test adds later. Windows cannot remove a database before they have closed it.
+  t.after(() => t.after(() => directory[Symbol.dispose]()));
   return directory.path;
 }

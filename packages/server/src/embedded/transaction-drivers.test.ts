@@ -6,6 +6,7 @@ import { setImmediate } from "node:timers/promises";
 import { callbackify, promisify } from "node:util";
 
 import { TerminalError, transaction } from "@holdfast/sdk";
+import { collectGarbage } from "@holdfast/testkit";
 
 import { openShop } from "./testing/shop-database.ts";
 import { SQLITE } from "./testing/user-databases.ts";
@@ -32,6 +33,7 @@ function adapterWith(db, run, handle) {
 
 it("SQLite: prepared statements, iterators and tag stores are closed with the transaction", async (t) => {
   const { db, ledger, outcome } = await openShop(t, server);
+  const createTagStore = t.mock.method(db, "createTagStore");
   let late;
   const work = (tx) => {
     const insert = tx.prepare("INSERT INTO ledger VALUES (?) RETURNING cents");
@@ -45,6 +47,9 @@ it("SQLite: prepared statements, iterators and tag stores are closed with the tr
   assert.deepEqual(await outcome((ctx) => transaction(ctx, db, "work", work)), [2, 3]);
   for (const statement of late) assert.throws(statement, isClosed);
   assert.deepEqual(await ledger(), [1, 2]);
+  // A tag store's statements keep the file open after `close`, and Windows cannot remove an open database.
+  createTagStore.mock.calls[0].result.clear();
+  await collectGarbage();
 });
 
 it("SQLite: an unfinished iterator does not block the commit", async (t) => {

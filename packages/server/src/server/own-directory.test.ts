@@ -20,11 +20,13 @@ it("the default directory is skipped if it is in use or was copied into a shared
     });
   mkdirSync(`${data}/log`, { recursive: true });
   const paths = [];
+  await using held = new AsyncDisposableStack();
   for (const isMoved of [false, true, true]) {
     if (isMoved) noteMoved(data, "postgres://db/holdfast");
     const { path, lock } = await open("default");
     paths.push(path);
     if (!isMoved || paths.length === 3) await lock.release();
+    else held.defer(lock.release);
   }
   assert.deepEqual(paths, [data, `${data}-2`, `${data}-3`]);
   const asked = await open("argument");

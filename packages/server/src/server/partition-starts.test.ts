@@ -98,7 +98,8 @@ it("keeps idempotency keys in other partitions until the outbox has been checked
   await engine.checkpoint();
   // The outbox fails while its database is missing. The lookup throws if the key is removed too early.
   await until(() => engine.tables.invocations.get(id).keptUntil + 1_200 < engine.now());
-  new DatabaseSync(path).exec("CREATE TABLE other (id)");
+  using db = new DatabaseSync(path);
+  db.exec("CREATE TABLE other (id)");
   await until(() => engine.tables.invocations.get(id) === undefined);
 });
 

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { createServer, type Socket } from "node:net";
 import { describe, it, type TestContext } from "node:test";
 
-import { until } from "@holdfast/testkit";
+import { needsPosix, until } from "@holdfast/testkit";
 
 import { listen } from "../../http/testing/loopback.ts";
 import { anyAddress, settle } from "../testing/session-harness.ts";
@@ -67,19 +67,23 @@ describe("over HTTP/1.1", () => {
     assert.equal(transport.isReachable, false);
   });
 
-  it("a request is closed if the server responds without reading it", async (t) => {
-    let far: Socket | undefined;
-    const { transport } = await reach(t, (socket) => {
-      far = socket;
-      socket.pause();
-      socket.write("HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n");
-    });
-    const { events } = ask(transport, { bytes: 20_000_000 });
-    await until(() => events.includes("end"), "the answer");
-    // Read the data in flight, followed by the end of the connection.
-    far?.resume();
-    await until(() => far?.destroyed === true, "the end of the connection");
-    assert.ok((far?.bytesRead ?? 0) < 20_000_000, "what was not on its way yet was given up");
-    assert.deepEqual(events, ["head 200", "end"]);
-  });
+  it(
+    "a request is closed if the server responds without reading it",
+    { skip: needsPosix("abandoning a write, which Windows sockets accept as a whole") },
+    async (t) => {
+      let far: Socket | undefined;
+      const { transport } = await reach(t, (socket) => {
+        far = socket;
+        socket.pause();
+        socket.write("HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n");
+      });
+      const { events } = ask(transport, { bytes: 20_000_000 });
+      await until(() => events.includes("end"), "the answer");
+      // Read the data in flight, followed by the end of the connection.
+      far?.resume();
+      await until(() => far?.destroyed === true, "the end of the connection");
+      assert.ok((far?.bytesRead ?? 0) < 20_000_000, "what was not on its way yet was given up");
+      assert.deepEqual(events, ["head 200", "end"]);
+    },
+  );
 });
