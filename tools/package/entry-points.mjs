@@ -30,8 +30,9 @@ export const PORTABLE = {
   "ai-transport": "packages/ai/src/transport.ts",
 };
 
-/** The programs that run as separate processes. They are also in dist/node, so they share code with the library. */
+/** The programs that Node runs or preloads. They are also in dist/node, so they share code with the library. */
 export const PROGRAMS = {
   command: "packages/cli/src/main.ts",
+  register: "packages/cli/src/register.ts",
   "query-process": "packages/server/src/query/query-process.ts",
 };

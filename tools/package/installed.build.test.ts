@@ -185,6 +185,34 @@ describe("the package from a tarball", { timeout: TIMEOUT_MS }, () => {
     assert.equal(JSON.parse((await check.ended).stdout).groups[0].place, "next.ts:6");
   });
 
+  for (const [type, module] of [
+    [undefined, "commonjs"],
+    [undefined, "esnext"],
+    ["commonjs", "nodenext"],
+    ["module", "nodenext"],
+  ])
+    it(`writes a test that loads the project's imports (type ${type}, module ${module})`, async () => {
+      const directory = join(folder, `imports ${type} ${module}`);
+      mkdirSync(join(directory, "src"), { recursive: true });
+      for (const [path, text] of Object.entries({
+        "package.json": JSON.stringify({ name: "shop", type }),
+        "tsconfig.json": JSON.stringify({ compilerOptions: { module, paths: { "@/*": ["./src/*"] } } }),
+        "src/db.ts": 'export enum Table { Orders = "orders" }',
+      }))
+        writeFileSync(join(directory, path), text);
+      const { services } = JSON.parse(
+        await run(binary(".bin/holdfast"), "init", directory, "--no-install", "--json"),
+      );
+      const imports = `import { Table as A } from "./db";
+import { Table as B } from "./db.js";
+import { Table as C } from "@/db";
+console.log(A.Orders, B.Orders, C.Orders);
+`;
+      writeFileSync(join(directory, services), imports + readFileSync(join(directory, services), "utf8"));
+      const tested = await runProgram("npm", ["test"], { directory, environment });
+      assert.match(tested, /orders orders orders[^]*switching traffic[^]* pass 1$/m);
+    });
+
   it("scaffolds a project whose workflow survives `kill -9`", async (t) => {
     await run(binary(".bin/holdfast"), "init", "first", "--no-install");
     const project = join(folder, "first");

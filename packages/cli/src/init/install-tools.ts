@@ -6,7 +6,7 @@ import type { ProjectInfo } from "./inspect-project.ts";
 import { addCommand, type PackageManager } from "./package-commands.ts";
 
 /** Must match the value in bin/holdfast.mjs. */
-const NODE_MIN = { major: 24, minor: 15 };
+export const NODE_MIN = { major: 24, minor: 15 } as const;
 
 export type Installation = { readonly packages: readonly string[]; readonly command: string };
 
@@ -56,7 +56,7 @@ function missingTypes({ isEmpty, compiler, dependencies }: ProjectInfo): readonl
   return ["typescript", ...(needsNodeTypes ? ["@types/node"] : [])].filter((name) => !dependencies.has(name));
 }
 
-function isNewEnough(version: string): boolean {
+export function isNewEnough(version: string): boolean {
   const [major = 0, minor = 0] = version.split(".").map(Number);
   return major > NODE_MIN.major || (major === NODE_MIN.major && minor >= NODE_MIN.minor);
 }

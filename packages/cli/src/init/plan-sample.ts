@@ -44,7 +44,7 @@ export function planSample(project: ProjectInfo): Sample {
     project.isEmpty || compiler !== undefined || sources.some((path) => TYPESCRIPT_FILE.test(path));
   const runner = runnerOf(project, isTypeScript);
   const usesRequire = runner === "jest" && !isTypeScript && !isModule;
-  // Node runs the sample without a compiler, so it rejects `import` in a .ts file of a CommonJS package.
+  // A plain `node --test` may collect the sample, and it rejects `import` in a .ts file of a CommonJS package.
   const isLoadable = (runner !== "node" && runner !== "other") || manifest.type !== "commonjs";
   const isPlain = isModule || usesRequire || (compiler?.importsFromCommonJs === true && isLoadable);
   const services = servicesPath(project, `${isPlain ? "" : "m"}${isTypeScript ? "ts" : "js"}`);
@@ -155,15 +155,14 @@ function nodeTest(project: ProjectInfo, services: string, runner: "node" | "othe
       : compiler.allowsTsImports && compiler.types?.includes("node") === true;
   // Another runner must not collect this test, so its name matches no common pattern.
   const path = `${withoutExtension(services)}.${runner === "node" ? "test" : "check"}${compiles ? ext : ".mjs"}`;
-  const quiet =
-    ext === ".ts" && manifest.type !== "module" ? " --disable-warning=MODULE_TYPELESS_PACKAGE_JSON" : "";
+  const quiet = manifest.type === undefined ? " --disable-warning=MODULE_TYPELESS_PACKAGE_JSON" : "";
   const findsAll = runner === "node" && (isEmpty || scripts["test"] === "node --test");
   return {
     path,
     framework: "node:test",
     specifier: `./${base}`,
     skipsTypeCheck: !compiles && compiler?.checksJavaScript === true,
-    script: findsAll ? "node --test" : `node${quiet} --test ${path}`,
+    script: findsAll ? "node --test" : `node${quiet} --import holdfast/register --test ${path}`,
   };
 }
 

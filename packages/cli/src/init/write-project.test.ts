@@ -171,6 +171,13 @@ for (const [name, [files, expected]] of Object.entries(LAYOUTS))
     assert.deepEqual(await init(), { ...result, written: [] });
   });
 
+test("the test script of an existing project preloads the loader", async (t) => {
+  const { init, read } = project(t, { "package.json": { type: "module" }, ...tsconfig({}) });
+  await init();
+  const { scripts } = JSON.parse(read("package.json"));
+  assert.equal(scripts.test, "node --import holdfast/register --test src/services.test.mjs");
+});
+
 test("the user's own services get no sample test", async (t) => {
   const { init } = project(t, { "src/services.ts": "import { service } from 'holdfast';" });
   assert.deepEqual((await init()).written, ["package.json", ".gitignore"]);
