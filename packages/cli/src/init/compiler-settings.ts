@@ -44,6 +44,10 @@ export function readCompilerSettings(tsconfig: string, directory: string): Compi
     );
   const candidates = [
     rootDir === undefined ? undefined : local(rootDir),
+    // Without `rootDir`, TypeScript 5 writes its output relative to the directory that contains all sources.
+    rootDir === undefined && options.outDir !== undefined && options.noEmit !== true
+      ? commonDirectory(filesOf(config))
+      : undefined,
     others.length === 0 && !acceptsAnyDirectory ? first : undefined,
   ];
   return {
@@ -65,6 +69,12 @@ export function readCompilerSettings(tsconfig: string, directory: string): Compi
     checksJavaScript: options.checkJs === true,
     types: options.types,
   };
+}
+
+function commonDirectory(files: readonly string[]): string {
+  const parts = files[0]?.split("/") ?? [];
+  while (parts.length > 0 && !files.every((file) => file.startsWith(`${parts.join("/")}/`))) parts.pop();
+  return parts.join("/");
 }
 
 function parse(path: string): TypeScript.ParsedCommandLine {

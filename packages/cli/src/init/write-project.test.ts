@@ -116,6 +116,10 @@ const LAYOUTS = {
     { ...tsconfig({}), "server/main.ts": "" },
     "server/services.ts server/services.test.mjs ./services.ts",
   ],
+  "a nested implicit rootDir": [
+    { ...tsconfig({ outDir: "dist" }), "src/api/main.ts": "", "src/api/db/pool.ts": "" },
+    "src/api/services.ts src/api/services.test.mjs ./services.ts",
+  ],
   "a compiler that cannot import ES modules from CommonJS": [
     { ...tsconfig({ module: "node16" }), "src/main.ts": "" },
     "src/services.mts src/services.test.mjs ./services.mts",
