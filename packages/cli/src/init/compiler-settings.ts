@@ -16,6 +16,8 @@ export type CompilerSettings = {
   readonly importsFromCommonJs: boolean;
   readonly checksLibraries: boolean;
   readonly checksJavaScript: boolean;
+  /** True if the build writes JavaScript sources to its output directory. */
+  readonly emitsJavaScript: boolean;
   readonly types: readonly string[] | undefined;
 };
 
@@ -42,12 +44,11 @@ export function readCompilerSettings(tsconfig: string, directory: string): Compi
     Object.entries(config.wildcardDirectories ?? {}).some(
       ([path, flags]) => local(path) === "" && flags === ts.WatchDirectoryFlags.Recursive,
     );
+  const hasOutputDirectory = options.outDir !== undefined && options.noEmit !== true;
   const candidates = [
     rootDir === undefined ? undefined : local(rootDir),
     // Without `rootDir`, TypeScript 5 writes its output relative to the directory that contains all sources.
-    rootDir === undefined && options.outDir !== undefined && options.noEmit !== true
-      ? commonDirectory(filesOf(config))
-      : undefined,
+    rootDir === undefined && hasOutputDirectory ? commonDirectory(filesOf(config)) : undefined,
     others.length === 0 && !acceptsAnyDirectory ? first : undefined,
   ];
   return {
@@ -67,6 +68,7 @@ export function readCompilerSettings(tsconfig: string, directory: string): Compi
       !(emitsRequire && options.verbatimModuleSyntax === true),
     checksLibraries: options.skipLibCheck !== true,
     checksJavaScript: options.checkJs === true,
+    emitsJavaScript: hasOutputDirectory && (options.allowJs ?? options.checkJs) === true,
     types: options.types,
   };
 }

@@ -153,10 +153,12 @@ function nodeTest(project: ProjectInfo, services: string, runner: "node" | "othe
       ? !TYPESCRIPT_FILE.test(ext) ||
         !ancestors(project.directory).some((each) => existsSync(join(each, "tsconfig.json")))
       : compiler.allowsTsImports && compiler.types?.includes("node") === true;
-  // Another runner must not collect this test, so its name matches no common pattern.
-  const path = `${withoutExtension(services)}.${runner === "node" ? "test" : "check"}${compiles ? ext : ".mjs"}`;
+  // Another runner must not collect this test. Its copy in the build output would fail too, because it imports a .ts file.
+  // In both cases, the name matches no common pattern.
+  const isCollectable = runner === "node" && (compiles || compiler?.emitsJavaScript !== true);
+  const path = `${withoutExtension(services)}.${isCollectable ? "test" : "check"}${compiles ? ext : ".mjs"}`;
   const quiet = manifest.type === undefined ? " --disable-warning=MODULE_TYPELESS_PACKAGE_JSON" : "";
-  const findsAll = runner === "node" && (isEmpty || scripts["test"] === "node --test");
+  const findsAll = isCollectable && (isEmpty || scripts["test"] === "node --test");
   return {
     path,
     framework: "node:test",

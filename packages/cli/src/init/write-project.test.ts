@@ -159,6 +159,10 @@ const LAYOUTS = {
     },
     "src/services.js tests/unit/services.test.js ../../src/services.js",
   ],
+  "tests that run from the build output, and allowJs": [
+    { ...runner("tsc && node --test dist/*.test.*"), ...tsconfig({ allowJs: true, outDir: "dist" }) },
+    "src/services.ts src/services.check.mjs ./services.ts",
+  ],
   "another runner": [
     { ...runner("ava", "module"), "index.js": "" },
     "src/services.js src/services.check.js ./services.js",
