@@ -6,6 +6,7 @@ import {
   durationOption,
   EVENT_OPTIONS,
   FLOW_OPTIONS,
+  headersOption,
   identifierOption,
   limitOption,
   READ_STREAM_OPTIONS,
@@ -24,6 +25,7 @@ import {
   type StreamEvent,
   type StreamTokenOptions,
   type FlowControl,
+  type HeadersOption,
   type QueueOptions,
   type IngressHealth,
   type OutputOfRef,
@@ -64,7 +66,7 @@ export interface ConnectOptions {
   /** The admin API URL, or the URLs of several servers. Default: "http://localhost:9070". */
   readonly adminUrl?: string | readonly string[];
   /** Headers to send with every request, for example to authenticate with a proxy. */
-  readonly headers?: Readonly<Record<string, string>>;
+  readonly headers?: HeadersOption;
   /** The token for `url`. It is not sent to `adminUrl`. */
   readonly token?: string;
   /** The token for `adminUrl`. It is not sent to `url`. */
@@ -98,7 +100,7 @@ export interface CallOptions extends FlowControl, QueueOptions {
    * is safe to retry.
    */
   readonly idempotencyKey?: string;
-  readonly headers?: Readonly<Record<string, string>>;
+  readonly headers?: HeadersOption;
   /** Stops waiting for the outcome when aborted. The invocation continues. */
   readonly signal?: AbortSignal;
 }
@@ -318,18 +320,17 @@ function requestOf(
   raw: CallOptions | undefined,
 ): RequestOptions {
   const options = raw ?? {};
-  const { headers, signal } = options;
   const idempotencyKey = validated(() => identifierOption(options.idempotencyKey, "idempotencyKey"));
   const isRepeatable = idempotencyKey !== undefined;
   return {
     method: "POST",
     ...inputBody(transport, handler, input),
     headers: {
-      ...headers,
+      ...headersOption(options.headers),
       ...(isRepeatable ? { [IngressHeader.idempotencyKey]: utf8Header(idempotencyKey) } : {}),
       ...limitHeader(options),
     },
-    signal,
+    signal: options.signal,
     isRepeatable,
   };
 }
@@ -359,7 +360,7 @@ function transportTo(
   if (typeof send !== "function") throw new TypeError("connect: fetch must be a function.");
   return new Transport({
     servers: new Servers(urls, send),
-    headers: { ...options.headers, ...bearerHeader(token) },
+    headers: { ...headersOption(options.headers), ...bearerHeader(token) },
     overloadRetries: limitOption(options.overloadRetries, "connect: overloadRetries", "count", 0),
     values: options.exactValues === true ? EXACT_VALUES : DECODED_VALUES,
   });

@@ -48,13 +48,15 @@ const mail = service("mail", {
   },
 });
 const signup = workflow("signup", async () => "done");
-const SERVICES = [counter, mail, signup];
+const request = service("request", { header: async (ctx, name) => ctx.headers.get(name) });
+const SERVICES = [counter, mail, signup, request];
 
 export function validationContract(name: string, open: OpenHost): void {
   settingsContract(name, open);
   test(`${name}: calls`, async (t) => {
     const host = await open(t, SERVICES, {});
     await callContract(t, host);
+    await headerContract(t, host);
     await warningContract(t, host);
     await adminContract(t, host);
   });
@@ -145,7 +147,23 @@ async function callContract(t: TestContext, { client }): Promise<void> {
   });
 }
 
+async function headerContract(parent: TestContext, { client }): Promise<void> {
+  await parent.test("headers can be an object or any iterable of pairs", async () => {
+    const pairs = [["X-Tenant", "acme"]];
+    for (const headers of [
+      Object.fromEntries(pairs),
+      pairs,
+      new Map(pairs),
+      new Headers(pairs),
+      pairs.values(),
+    ])
+      assert.equal(await client.call(request.header, "x-tenant", { headers }), "acme", inspect(headers));
+  });
+}
+
 let typos = 0;
+/** All HTTP clients of a process share one set of reported warnings. */
+const httpWarnings: string[] = [];
 
 async function warningContract(parent: TestContext, { client }): Promise<void> {
   await parent.test("an unknown option causes one warning with the nearest name", async (t) => {
@@ -157,6 +175,17 @@ async function warningContract(parent: TestContext, { client }): Promise<void> {
       mock.calls.map((call) => call.arguments[0]),
       [`holdfast: call: ignoring the unknown option "${typo}". Did you mean "idempotencyKey"?`],
     );
+  });
+
+  await parent.test("options and headers of the wrong type cause one warning each", async (t) => {
+    const warnings = "admin" in client ? httpWarnings : [];
+    t.mock.method(console, "warn", (message) => warnings.push(message));
+    let count = 0;
+    for (const options of ["key", 1, ["key"], { headers: "x-a: 1" }, { headers: ["x-a", "1"] }])
+      assert.equal(await client.call(counter.add, "types", undefined, options), ++count);
+    assert.equal(warnings.length, 2);
+    assert.match(warnings[0], /call: ignoring the options.*idempotencyKey/);
+    assert.match(warnings[1], /Ignoring the option "headers"/);
   });
 
   await parent.test("a call that only a server rejects causes a warning elsewhere", async (t) => {

@@ -22,7 +22,7 @@ export function isFirstWarning(recipient: object, subject: string): boolean {
 }
 
 /**
- * Warns once about each option that is not in `names`. A known option costs one lookup.
+ * Warns once about each option that is not in `names`, and about options that are not an object. A known option costs one lookup.
  *
  * @param where The function that received the options.
  * @param recipient Identifies the destination of the warnings, if `warn` is a new function in every call.
@@ -47,7 +47,19 @@ export function warnOfUnknownOptions(
       }
     }
   };
-  visit(options, names, "");
+  if (typeof options === "object" && options !== null && !(Symbol.iterator in options))
+    visit(options, names, "");
+  else if (!isAbsent(options)) {
+    // This is not an error, because `array.map(fn)` passes an index. The value is not shown, because it can be a secret.
+    const subject = `${where}: ignoring the options, because they are not a plain object.`;
+    if (isFirstWarning(recipient, subject))
+      warn(`${subject} Pass an object with any of: ${Object.keys(names).join(", ")}.`);
+  }
+}
+
+/** `false` is included because programs write `condition && { … }`. */
+export function isAbsent(options: unknown): options is undefined | null | false {
+  return options === undefined || options === null || options === false;
 }
 
 /** Suggests the option that `name` misspells, misplaces, extends or abbreviates, in that order. */
@@ -80,6 +92,6 @@ function pathTo(name: string, names: Names): string | undefined {
 /** Declared here and not as a global, so that no other module of this package can write to the console. */
 declare const console: { warn(message: string): void };
 
-function warnOnConsole(message: string): void {
+export function warnOnConsole(message: string): void {
   console.warn(`holdfast: ${message}`);
 }

@@ -16,6 +16,7 @@ import {
   EVENT_OPTIONS,
   FLOW_OPTIONS,
   flowOption,
+  headersOption,
   identifierOption,
   isFirstWarning,
   READ_STREAM_OPTIONS,
@@ -35,6 +36,7 @@ import {
   type StreamEvent,
   type StreamTokenOptions,
   type FlowControl,
+  type HeadersOption,
   type QueueOptions,
   type HandlerKind,
   type InvocationAction,
@@ -83,7 +85,7 @@ export type LocalCallOptions = FlowControl &
   QueueOptions & {
     /** Deduplicates calls: calls to the same handler and key with the same idempotency key run only once. */
     readonly idempotencyKey?: string;
-    readonly headers?: Readonly<Record<string, string>>;
+    readonly headers?: HeadersOption;
   };
 
 export type LocalSendOptions = LocalCallOptions & {
@@ -524,7 +526,7 @@ export class LocalClient {
       key: isDelivery ? given.toWellFormed() : given,
       input,
       idempotencyKey: identifierOption(options.idempotencyKey, "idempotencyKey"),
-      headers: options.headers,
+      headers: headersOption(options.headers, this.#onWarning),
     });
     // Await only if necessary, so that other calls are proposed in the order in which they were made.
     const { key, idempotencyKey, value, headers } = prepared instanceof Promise ? await prepared : prepared;
