@@ -147,7 +147,36 @@ async function callContract(t: TestContext, { client }): Promise<void> {
   });
 }
 
-async function headerContract(parent: TestContext, { client }): Promise<void> {
+async function headerContract(parent: TestContext, { client, engines }): Promise<void> {
+  await parent.test("the idempotency-key header equals the option, which takes precedence", async () => {
+    for (const options of [
+      { headers: { "idempotency-key": "a" } },
+      { headers: { "Idempotency-Key": "a" } },
+      { idempotencyKey: "a" },
+      { idempotencyKey: "a", headers: { "IDEMPOTENCY-KEY": "b" } },
+    ])
+      assert.equal(await client.call(counter.add, "header", undefined, options), 1);
+  });
+
+  await parent.test("headers set the limit key and the queue options", async () => {
+    const send = (options): Promise<object> => client.send(request.header, "a", { delay: "1h", ...options });
+    for (const [limitKey, expected] of [
+      [undefined, "eu"],
+      ["us", "us"],
+    ]) {
+      const { invocationId } = await send({
+        scope: "shop",
+        limitKey,
+        headers: { "X-Restate-Limit-Key": "eu/" },
+      });
+      const [row] = engines.flatMap(({ tables }) => tables.invocations.get(invocationId) ?? []);
+      assert.equal(row.target.limitKey, expected);
+    }
+    const headers = { "X-Holdfast-Queue": "priority=high" };
+    await assert.rejects(send({ headers }), { code: "queue-options-invalid" });
+    await send({ headers, priority: 1 });
+  });
+
   await parent.test("headers can be an object or any iterable of pairs", async () => {
     const pairs = [["X-Tenant", "acme"]];
     for (const headers of [

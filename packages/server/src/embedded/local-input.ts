@@ -14,15 +14,15 @@ import {
 } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
-import {
-  deliveryHeaders,
-  missingKeyHeader,
-  VERIFIED,
-  verifyDelivery,
-  type Delivery,
-} from "../ingress/deliveries.ts";
+import { idempotencyKeyIn } from "../ingress/call-headers.ts";
+import { deliveryHeaders, VERIFIED, verifyDelivery, type Delivery } from "../ingress/deliveries.ts";
 
-export type LocalInput = Delivery & { readonly value: Uint8Array; readonly headers: readonly Header[] };
+export type LocalInput = Delivery & {
+  readonly value: Uint8Array;
+  readonly headers: readonly Header[];
+  /** The headers that may set call options, by lowercase name. A delivery has none, because no signature covers them. */
+  readonly optionHeaders: Readonly<Record<string, string>>;
+};
 
 type LocalCall = Delivery & {
   readonly service: string;
@@ -41,10 +41,8 @@ export function prepareLocalInput(
   const headers: Header[] = Object.entries(given ?? {})
     .filter(([, text]) => text !== undefined && text !== null)
     .map(([name, text]) => [name, String(text)]);
-  if (handler?.verifies !== true && handler?.idempotencyHeader === undefined)
-    return { key, idempotencyKey, value, headers };
   const byName = Object.fromEntries(headers.map(([name, text]) => [name.toLowerCase(), text]));
-  if (handler.verifies === true) {
+  if (handler?.verifies === true) {
     return verifyDelivery(engine, { service, handler, key }, { headers: byName }, bytes ?? value).then(
       (delivery) => ({
         key: delivery.key,
@@ -52,13 +50,17 @@ export function prepareLocalInput(
         value,
         // The application usually forwards the headers of its own request, which may contain credentials.
         headers: [...deliveryHeaders(byName), VERIFIED],
+        optionHeaders: {},
       }),
     );
   }
-  const { idempotencyHeader: name = "" } = handler;
-  const named = byName[name] ?? idempotencyKey;
-  if (typeof named !== "string" || named === "") throw missingKeyHeader(name);
-  return { key, idempotencyKey: named, value, headers };
+  return {
+    key,
+    idempotencyKey: idempotencyKeyIn(byName, handler, idempotencyKey),
+    value,
+    headers,
+    optionHeaders: byName,
+  };
 }
 
 export async function prepareLocalEvent(event: EventToSend): Promise<EncodedEvent> {
