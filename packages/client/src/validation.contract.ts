@@ -177,6 +177,24 @@ async function headerContract(parent: TestContext, { client, engines }): Promise
     await send({ headers, priority: 1 });
   });
 
+  await parent.test("a credential that a server drops causes one warning elsewhere", async (t) => {
+    const { mock } = t.mock.method(console, "warn", () => {});
+    const headers = {
+      Authorization: "s3cret",
+      cookie: "s3cret",
+      "x-api-key": "s3cret",
+      "x-auth-token": "s3cret",
+    };
+    const isServer = "admin" in client;
+    for (const name of Object.keys(headers))
+      assert.equal(
+        await client.call(request.header, name.toLowerCase(), { headers }),
+        isServer ? undefined : "s3cret",
+      );
+    assert.equal(mock.callCount(), isServer ? 0 : 4);
+    for (const call of mock.calls) assert.doesNotMatch(call.arguments[0], /s3cret/);
+  });
+
   await parent.test("headers can be an object or any iterable of pairs", async () => {
     const pairs = [["X-Tenant", "acme"]];
     for (const headers of [

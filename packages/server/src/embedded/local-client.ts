@@ -76,7 +76,12 @@ import { invokeRecord, requireServerRules, validateCall, type ParsedCall } from 
 import { flowOfRequest, requireScope } from "../ingress/scopes.ts";
 import { workflowNotStarted } from "../ingress/targets.ts";
 import { changesOf, type LimitRules } from "./limit-rules.ts";
-import { prepareLocalEvent, prepareLocalEvents, prepareLocalInput } from "./local-input.ts";
+import {
+  prepareLocalEvent,
+  prepareLocalEvents,
+  prepareLocalInput,
+  warnOfCredentials,
+} from "./local-input.ts";
 import { describeInvocation, listInvocations } from "./local-invocations.ts";
 import { LocalPromise } from "./local-promise.ts";
 import { localSchedules } from "./local-schedules.ts";
@@ -548,6 +553,7 @@ export class LocalClient {
     };
     const call = validateCall(parsed, this.#engine.now());
     this.#warnIfServerRejects(parsed);
+    warnOfCredentials(headers, this.#onWarning);
     const message = encodeMessage({ type: MessageType.Input, headers, value });
     const record = invokeRecord(this.#engine, call, value, { input: message, digest: undefined });
     refuseIfPaused(this.#engine.tables, record);

@@ -3,6 +3,7 @@
 import {
   encodeEvent,
   encodeValue,
+  isFirstWarning,
   requireListLength,
   requireRawBytes,
   throwForEntry,
@@ -14,6 +15,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
+import { isCredentialHeader } from "../http/stored-headers.ts";
 import { idempotencyKeyIn } from "../ingress/call-headers.ts";
 import { deliveryHeaders, VERIFIED, verifyDelivery, type Delivery } from "../ingress/deliveries.ts";
 
@@ -61,6 +63,18 @@ export function prepareLocalInput(
     headers,
     optionHeaders: byName,
   };
+}
+
+/** Credentials are not dropped as they are by the ingress, because the handlers of existing programs can depend on them. */
+export function warnOfCredentials(headers: readonly Header[], warn: (message: string) => void): void {
+  for (const [given] of headers) {
+    const name = given.toLowerCase();
+    if (!isCredentialHeader(name)) continue;
+    const message =
+      `The credential header ${JSON.stringify(name)} is stored in the journal and passed to the handler, ` +
+      "but a server would drop it. Remove it from the call's headers.";
+    if (isFirstWarning(warn, message)) warn(message);
+  }
 }
 
 export async function prepareLocalEvent(event: EventToSend): Promise<EncodedEvent> {

@@ -14,6 +14,9 @@ export type HeaderFilter = (headers: IncomingHttpHeaders) => Header[];
 
 /** These headers are never stored, regardless of the configuration. */
 const SECRET = ["authorization", "proxy-authorization", "cookie", "set-cookie"];
+/** Patterns of credential headers that are stored only if the configuration allows it. */
+export const SECRET_BY_DEFAULT: readonly string[] = ["x-api-key", "x-auth-*"];
+const CREDENTIALS = [...SECRET, ...SECRET_BY_DEFAULT].map(matcher);
 /**
  * Headers with these prefixes are never stored either. They are reserved for the server, and a handler must not mistake a
  * caller's value for the server's.
@@ -60,6 +63,11 @@ export function headerFilter(patterns: readonly string[]): HeaderFilter {
     }
     return stored;
   };
+}
+
+/** `name` must be lowercase. */
+export function isCredentialHeader(name: string): boolean {
+  return CREDENTIALS.some((matches) => matches(name));
 }
 
 function requirePattern(pattern: string): void {

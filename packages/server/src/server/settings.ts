@@ -9,6 +9,7 @@ import { STREAM_BYTES_MAX, STREAM_RETENTION_MS_MIN, DAY, MINUTE, SECOND } from "
 import { SEGMENT_BYTES_DEFAULT } from "@holdfast/storage/internals";
 
 import { defaultEngineLimits as engine, RETENTION_INTERVAL_MS } from "../engine/engine.ts";
+import { SECRET_BY_DEFAULT } from "../http/stored-headers.ts";
 import { jwtAlgorithms } from "../ingress/auth/jwt.ts";
 import { defaultCallLimits as call } from "../ingress/ingress-settings.ts";
 import { STREAM_READERS_MAX } from "../ingress/stream-readers.ts";
@@ -138,8 +139,7 @@ export const settings = {
       "svix-*",
       "!x-forwarded-*",
       "!x-real-ip",
-      "!x-api-key",
-      "!x-auth-*",
+      ...SECRET_BY_DEFAULT.map((pattern) => `!${pattern}`),
     ],
     "Request headers that are stored in the journal and passed to handlers. Credentials are never stored",
   ),
