@@ -30,7 +30,7 @@ export const SETTING_PATHS = {
   "retry.onMaxAttempts": "settings.retryPolicy.onMaxAttempts",
 };
 
-/** Resolves to `{ client, engines, schedules, setRule }`. Warnings go to `console.warn`. */
+/** Resolves to `{ client, engines, schedules, setRule }`. Warnings go to `console.warn`, except for a server's `configWarnings`. */
 export type OpenHost = (t: TestContext, services: unknown[], settings: object) => Promise<object>;
 
 const counter = object("counter", {
@@ -90,6 +90,20 @@ function settingsContract(name: string, open: OpenHost): void {
     const host = await open(t, SERVICES, { ...everySetting(undefined), "retention.idempotency": "7d" });
     assert.equal(await retentionMs(host), 7 * DAY);
     for (const { tables } of host.engines) assert.equal(tables.settings.retryPolicy.maxAttempts, 70);
+  });
+
+  test(`${name}: a duration string without a unit causes a warning`, async (t) => {
+    const { mock } = t.mock.method(console, "warn", () => {});
+    const settings = {
+      "retry.initialInterval": "30",
+      "retention.journal": 30,
+      "retention.workflow": "30s",
+      "limits.inboxMax": "30",
+    };
+    const host = await open(t, SERVICES, settings);
+    const warnings = host.configWarnings ?? mock.calls.map((call) => call.arguments[0]);
+    assert.equal(warnings.length, 1);
+    assert.match(warnings[0], /initialInterval.*which means 30 milliseconds/);
   });
 
   test(`${name}: an invalid setting prevents the start`, async (t) => {

@@ -1,3 +1,6 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
 import { connect } from "@holdfast/client";
 import { Holdfast, loadConfig, startServer } from "@holdfast/server";
 import { createTestEngine } from "@holdfast/server/testing";
@@ -24,11 +27,12 @@ function localHost(client) {
   };
 }
 
-function remoteHost(client, servers) {
+function remoteHost(client, servers, config) {
   const { schedules, limitRules } = client.admin;
   return {
     client,
     engines: servers.map(({ engine }) => engine),
+    configWarnings: config.warnings,
     schedules,
     setRule: (pattern, rule) => limitRules.set({ pattern, ...rule }),
   };
@@ -56,10 +60,27 @@ validationContract("server", async (t, services, settings) => {
   const config = loadConfig({ arguments: { data, "ingress.port": 0, "admin.port": 0, ...settings } });
   const server = await startServer({ config, services, onLog: () => {} });
   opened.defer(() => server.close());
-  return remoteHost(connect({ url: server.ingressUrl, adminUrl: server.adminUrl }), [server]);
+  return remoteHost(connect({ url: server.ingressUrl, adminUrl: server.adminUrl }), [server], config);
 });
 
 validationContract("two partitions", async (t, services, settings) => {
-  const { clients, servers } = await connectPartitions(t, services, { "partitions.count": 2, ...settings });
-  return remoteHost(clients[1], servers);
+  const { clients, servers, config } = await connectPartitions(t, services, {
+    "partitions.count": 2,
+    ...settings,
+  });
+  return remoteHost(clients[1], servers, config);
+});
+
+test("an in-process engine suggests its own name for a server's setting", async (t) => {
+  const opened = resources(t);
+  const dir = opened.use(new TemporaryDirectory()).path;
+  const settings = { retention: { idempotency: "30d" } };
+  for (const key of Object.keys(SETTING_PATHS)) settings[key] = 1;
+  const { mock } = t.mock.method(console, "warn", () => {});
+  opened.use(await createTestEngine({ services: [], settings }));
+  opened.use(await Holdfast.open({ dir, services: [], settings }));
+  const paths = ["settings.idempotencyRetentionMs", ...Object.values(SETTING_PATHS)];
+  assert.equal(mock.callCount(), 2 * paths.length);
+  for (const [index, path] of [...paths, ...paths].entries())
+    assert.ok(mock.calls[index].arguments[0].endsWith(`Did you mean "${path}"?`), path);
 });

@@ -2,10 +2,11 @@
 import { closestName } from "./closest-name.ts";
 import { capitalized } from "./shown-text.ts";
 
-type Names = { readonly [name: string]: true | Names };
+/** A string is the dotted name that the option has elsewhere. That name is not accepted, but leads to the right suggestion. */
+type Names = { readonly [name: string]: true | string | Names };
 
 /** Every option of a type, so that the compiler keeps the list complete. A nested list describes a nested object. */
-export type OptionNames<Options> = { readonly [Name in keyof Options]-?: true | Names };
+export type OptionNames<Options> = { readonly [Name in keyof Options]-?: true | string | Names };
 
 /** Option names can come from data, so the number of warnings for one recipient is bounded. */
 const WARNINGS_MAX = 1_000;
@@ -38,12 +39,14 @@ export function warnOfUnknownOptions(
     if (typeof object !== "object" || object === null || Symbol.iterator in object) return;
     for (const name of Object.keys(object)) {
       const nested = known[name];
-      if (nested === true) continue;
+      if (nested === true || typeof nested === "string") continue;
       if (nested !== undefined) visit(Reflect.get(object, name), nested, `${prefix}${name}.`);
       else {
         const short = name.slice(0, NAME_LENGTH_MAX);
         const subject = `${where}: ignoring the unknown option ${JSON.stringify(prefix + short)}.`;
-        if (isFirstWarning(recipient, subject)) warn(`${subject} ${advice(short, known, prefix, names)}`);
+        if (!isFirstWarning(recipient, subject)) continue;
+        const intended = dottedName(name, Reflect.get(object, name), names) ?? short;
+        warn(`${subject} ${advice(intended, known, prefix, names)}`);
       }
     }
   };
@@ -62,6 +65,14 @@ export function isAbsent(options: unknown): options is undefined | null | false 
   return options === undefined || options === null || options === false;
 }
 
+/** Returns "a.b" for `a: { b: … }`, if an option has that name elsewhere. */
+function dottedName(name: string, value: unknown, root: Names): string | undefined {
+  if (typeof value !== "object" || value === null || Symbol.iterator in value) return undefined;
+  return Object.keys(value)
+    .map((inner) => `${name}.${inner}`)
+    .find((dotted) => pathTo(dotted, root) !== undefined);
+}
+
 /** Suggests the option that `name` misspells, misplaces, extends or abbreviates, in that order. */
 function advice(name: string, siblings: Names, prefix: string, root: Names): string {
   const known = Object.keys(siblings);
@@ -74,6 +85,7 @@ function advice(name: string, siblings: Names, prefix: string, root: Names): str
   );
   const sibling = (found: string | undefined): string | undefined => found && prefix + found;
   const nearest =
+    (name.includes(".") ? pathTo(name, root) : undefined) ??
     sibling(closestName(name, known)) ??
     pathTo(name, root) ??
     sibling(closestName(name, overlapping, NAME_LENGTH_MAX) ?? closestName(name, known, name.length >> 1));
@@ -83,7 +95,8 @@ function advice(name: string, siblings: Names, prefix: string, root: Names): str
 function pathTo(name: string, names: Names): string | undefined {
   if (Object.hasOwn(names, name)) return name;
   for (const [outer, nested] of Object.entries(names)) {
-    const path = nested === true ? undefined : pathTo(name, nested);
+    if (nested === name) return outer;
+    const path = typeof nested === "object" ? pathTo(name, nested) : undefined;
     if (path !== undefined) return `${outer}.${path}`;
   }
   return undefined;

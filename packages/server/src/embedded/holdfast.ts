@@ -28,6 +28,7 @@ import { EXIT_SOFTWARE_ERROR, keepProcessAlive } from "../base/process-life.ts";
 import {
   readEngineSettings,
   SETTING_NAMES,
+  warnOfMissingUnits,
   type EngineSettings,
   type SettingOverrides,
 } from "../engine/engine-settings.ts";
@@ -147,6 +148,7 @@ export class Holdfast extends LocalClient {
     const onWarning =
       options.onWarning ?? ((message: string) => console.warn(`holdfast: ${shownLine(message)}`));
     warnOfUnknownOptions(options, OPTIONS, "Holdfast.open", onWarning);
+    warnOfMissingUnits(options, "Holdfast.open", onWarning);
     // Validate first, so that an invalid setting leaves the directory untouched.
     const validated = {
       ...readEngineSettings({ settings: options.settings, limits: options.limits }),

@@ -28,7 +28,12 @@ import { type PartitionLog, LogMemory, MemoryLog, MemoryStore, StoreMemory } fro
 import { resumeRestarts } from "../admin/restart/sliced-restart.ts";
 import { TIME_MAX } from "../base/clock.ts";
 import { VirtualClock } from "../base/virtual-clock.ts";
-import { readEngineSettings, SETTING_NAMES, type SettingOverrides } from "../engine/engine-settings.ts";
+import {
+  readEngineSettings,
+  SETTING_NAMES,
+  warnOfMissingUnits,
+  type SettingOverrides,
+} from "../engine/engine-settings.ts";
 import { Engine, type EngineLimits } from "../engine/engine.ts";
 import { embeddedFailures, endpointsOf } from "../invoker/own-endpoints.ts";
 import type { CheckpointThresholds } from "../partition/checkpointer.ts";
@@ -138,6 +143,7 @@ export class TestEngine extends LocalClient {
   /** Starts a test engine. `internals` is only for Holdfast's own tests. */
   static async open(options: TestEngineOptions, internals: TestEngineInternals = {}): Promise<TestEngine> {
     warnOfUnknownOptions(options, OPTIONS, "createTestEngine", printWarning);
+    warnOfMissingUnits(options, "createTestEngine", printWarning);
     const start: unknown = options.startTime ?? DEFAULT_START;
     const startTime = readNumber(
       { unit: "count", min: 0, max: TIME_MAX },

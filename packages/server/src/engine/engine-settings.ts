@@ -78,16 +78,74 @@ const RULES = {
   checkpoints: group<CheckpointThresholds>({ dirtyRows: COUNT, logBytes: SIZE, intervalMs: DURATION }),
 };
 
+/** The key of each setting in a server's configuration. */
+export const SERVER_KEYS = {
+  settings: {
+    retryPolicy: {
+      initialIntervalMs: "retry.initialInterval",
+      factor: "retry.factor",
+      maxIntervalMs: "retry.maxInterval",
+      maxAttempts: "retry.maxAttempts",
+      onMaxAttempts: "retry.onMaxAttempts",
+    },
+    ...eachDuration(({ setting }) => setting),
+    journalEntriesMax: "limits.journalEntriesMax",
+    journalBytesMax: "limits.journalBytesMax",
+    stateValueBytesMax: "limits.stateValueBytesMax",
+    stateBytesMax: "limits.stateBytesMax",
+    streamBytesMax: "limits.streamBytesMax",
+    streamRetentionMs: "retention.streams",
+    eventRetentionMs: "retention.events",
+    inboxMax: "limits.inboxMax",
+    restateVersionMax: "restate.protocolVersionMax",
+  },
+  limits: {
+    batchBytesMax: "batch.bytesMax",
+    pendingBytesMax: "batch.pendingBytesMax",
+    messageBytesMax: "session.messageBytesMax",
+    attemptsMax: "session.attemptsMax",
+    diskBudgetBytes: "retention.diskBudgetBytes",
+    crashesMax: "retry.crashesMax",
+  },
+  checkpoints: {
+    dirtyRows: "checkpoint.dirtyRows",
+    logBytes: "checkpoint.logBytes",
+    intervalMs: "checkpoint.interval",
+  },
+} as const;
+
 export const SETTING_NAMES: OptionNames<EngineSettings> = {
-  settings: namesOf(RULES.settings),
-  limits: namesOf(RULES.limits),
-  checkpoints: namesOf(RULES.checkpoints),
+  settings: { ...namesOf(RULES.settings), ...SERVER_KEYS.settings },
+  limits: { ...namesOf(RULES.limits), ...SERVER_KEYS.limits },
+  checkpoints: { ...namesOf(RULES.checkpoints), ...SERVER_KEYS.checkpoints },
 };
 
 function namesOf({ fields }: Group): OptionNames<Group["fields"]> {
   return Object.fromEntries(
     Object.entries(fields).map(([name, rule]) => [name, "fields" in rule ? namesOf(rule) : true]),
   );
+}
+
+/** Returns the end of a warning if a duration has no unit. */
+export function missingUnit(raw: unknown): string | undefined {
+  const number = typeof raw === "string" && /^\s*\d/.test(raw) ? Number(raw) : raw;
+  if (typeof number !== "number" || !(number > 0)) return undefined;
+  return `${number}, which means ${number} milliseconds. Add a unit, such as "${number}ms" or "${number}s"`;
+}
+
+/** Warns about each duration that is a string without a unit. A program that passes a number means milliseconds. */
+export function warnOfMissingUnits(options: object, where: string, warn: (message: string) => void): void {
+  const visit = ({ fields }: Group, values: unknown, prefix: string): void => {
+    if (typeof values !== "object" || values === null) return;
+    for (const [name, rule] of Object.entries(fields)) {
+      const raw: unknown = Reflect.get(values, name);
+      if ("fields" in rule) visit(rule, raw, `${prefix}${name}.`);
+      const warning =
+        "unit" in rule && rule.unit === "ms" && typeof raw === "string" ? missingUnit(raw) : undefined;
+      if (warning !== undefined) warn(`${where} sets "${prefix}${name}" to ${warning}`);
+    }
+  };
+  visit({ fields: RULES }, options, "");
 }
 
 /** Returns complete settings that survive a round trip through JSON. Throws `config-invalid`. */

@@ -3,9 +3,10 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 
-import { DURATIONS, HoldfastError } from "@holdfast/protocol";
+import { HoldfastError } from "@holdfast/protocol";
 import { assertGenerated, TemporaryDirectory } from "@holdfast/testkit";
 
+import { SERVER_KEYS } from "../engine/engine-settings.ts";
 import { loadConfig, type ConfigInput } from "./config.ts";
 import { configurationDocument } from "./configuration-document.ts";
 import { environmentName, settings } from "./settings.ts";
@@ -182,7 +183,7 @@ test("every setting is read by the server", () => {
     `values.${key}`,
   ];
   const unread = Object.keys(settings)
-    .filter((key) => !DURATIONS.some(({ setting }) => setting === key))
+    .filter((key) => !JSON.stringify(SERVER_KEYS).includes(`"${key}"`))
     .filter((key) => !forms(key).some((form) => sources.includes(form)));
   assert.deepEqual(unread, [], 'no file in packages/server/src/server reads values["KEY"] of these');
 });

@@ -21,6 +21,7 @@ import {
 
 import { readHttpUrl, readReceivers } from "../alerts/receivers.ts";
 import { excessReason } from "../base/strict-json.ts";
+import { missingUnit } from "../engine/engine-settings.ts";
 import { readRestateEnvironment } from "./restate-environment.ts";
 import type { Setting } from "./setting-kinds.ts";
 import { environmentName, settings, type SettingKey } from "./settings.ts";
@@ -270,11 +271,7 @@ function itemsOf(raw: unknown): readonly string[] | undefined {
 
 /** Returns a warning for a value that is accepted but is probably not what the operator meant. */
 function doubtIn(setting: Setting, raw: unknown): string | undefined {
-  if (setting.type === "number" && setting.unit === "ms") {
-    const number = typeof raw === "string" && /^\s*\d/.test(raw) ? Number(raw) : raw;
-    if (typeof number !== "number" || !(number > 0)) return undefined;
-    return `${number}, which means ${number} milliseconds. Add a unit, such as "${number}ms" or "${number}s"`;
-  }
+  if (setting.type === "number" && setting.unit === "ms") return missingUnit(raw);
   if (setting.type !== "list" || setting.of === undefined) return undefined;
   const read = READERS[setting.of];
   const unread = itemsOf(raw)?.find((item) => read(item) === undefined);

@@ -1,10 +1,8 @@
 /** Builds the options for a server's engine from its configuration. */
 
-import { defaultFoldSettings, type FoldSettings } from "@holdfast/engine";
-import { eachDuration } from "@holdfast/protocol";
-
 import { systemClock } from "../base/clock.ts";
 import { EXIT_SOFTWARE_ERROR } from "../base/process-life.ts";
+import { readEngineSettings, SERVER_KEYS } from "../engine/engine-settings.ts";
 import type { EngineOptions } from "../engine/engine.ts";
 import { identityKey, identityKeyPath } from "../invoker/identity-key.ts";
 import { endpointsOf } from "../invoker/own-endpoints.ts";
@@ -35,21 +33,8 @@ export function engineOptions(
     usesBodyThreads: true,
     bodyQueueBytesMax: values["ingress.receivingBytesMax"],
     ...parts,
-    settings: foldSettings(values),
+    ...readEngineSettings(lookUp(SERVER_KEYS, values)),
     placement: options.partition?.peers.placement,
-    limits: {
-      batchBytesMax: values["batch.bytesMax"],
-      pendingBytesMax: values["batch.pendingBytesMax"],
-      messageBytesMax: values["session.messageBytesMax"],
-      attemptsMax: values["session.attemptsMax"],
-      diskBudgetBytes: values["retention.diskBudgetBytes"],
-      crashesMax: values["retry.crashesMax"],
-    },
-    checkpoints: {
-      dirtyRows: values["checkpoint.dirtyRows"],
-      logBytes: values["checkpoint.logBytes"],
-      intervalMs: values["checkpoint.interval"],
-    },
     drainMs: values["session.drainTimeout"],
     idSecret: new IdSecret(values["ids.secret"], values["ids.formerSecret"]),
     networks: {
@@ -78,25 +63,13 @@ export function endFailed({ onFailed }: ServerOptions, log: ServerLog, reason: E
   onFailed(reason);
 }
 
-function foldSettings(values: Config): FoldSettings {
-  return {
-    ...defaultFoldSettings,
-    retryPolicy: {
-      initialIntervalMs: values["retry.initialInterval"],
-      factor: values["retry.factor"],
-      maxIntervalMs: values["retry.maxInterval"],
-      maxAttempts: values["retry.maxAttempts"],
-      onMaxAttempts: values["retry.onMaxAttempts"] === "kill" ? "kill" : "pause",
-    },
-    ...eachDuration(({ setting }) => values[setting]),
-    journalEntriesMax: values["limits.journalEntriesMax"],
-    journalBytesMax: values["limits.journalBytesMax"],
-    stateValueBytesMax: values["limits.stateValueBytesMax"],
-    stateBytesMax: values["limits.stateBytesMax"],
-    streamBytesMax: values["limits.streamBytesMax"],
-    streamRetentionMs: values["retention.streams"],
-    eventRetentionMs: values["retention.events"],
-    inboxMax: values["limits.inboxMax"],
-    restateVersionMax: values["restate.protocolVersionMax"],
-  };
+type SettingKeys = { readonly [name: string]: keyof Config | SettingKeys };
+
+function lookUp(keys: SettingKeys, values: Config): object {
+  return Object.fromEntries(
+    Object.entries(keys).map(([name, key]) => [
+      name,
+      typeof key === "string" ? values[key] : lookUp(key, values),
+    ]),
+  );
 }

@@ -120,6 +120,7 @@ export async function servePartitions(t, services, settings = {}) {
       ({ engine }) => engine.tables.sequences.streams.get(streamKey({ name, scope })) !== undefined,
     );
   return {
+    config,
     servers,
     peers,
     adminToken,
