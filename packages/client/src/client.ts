@@ -25,7 +25,6 @@ import {
   type StreamEvent,
   type StreamTokenOptions,
   type FlowControl,
-  type HeadersOption,
   type QueueOptions,
   type IngressHealth,
   type OutputOfRef,
@@ -66,7 +65,7 @@ export interface ConnectOptions {
   /** The admin API URL, or the URLs of several servers. Default: "http://localhost:9070". */
   readonly adminUrl?: string | readonly string[];
   /** Headers to send with every request, for example to authenticate with a proxy. */
-  readonly headers?: HeadersOption;
+  readonly headers?: Readonly<Record<string, string>>;
   /** The token for `url`. It is not sent to `adminUrl`. */
   readonly token?: string;
   /** The token for `adminUrl`. It is not sent to `url`. */
@@ -100,7 +99,7 @@ export interface CallOptions extends FlowControl, QueueOptions {
    * is safe to retry.
    */
   readonly idempotencyKey?: string;
-  readonly headers?: HeadersOption;
+  readonly headers?: Readonly<Record<string, string>>;
   /** Stops waiting for the outcome when aborted. The invocation continues. */
   readonly signal?: AbortSignal;
 }

@@ -209,16 +209,8 @@ async function headerContract(parent: TestContext, { client, engines }): Promise
     for (const call of mock.calls) assert.doesNotMatch(call.arguments[0], /s3cret/);
   });
 
-  await parent.test("headers can be an object or any iterable of pairs", async () => {
-    const pairs = [["X-Tenant", "acme"]];
-    for (const headers of [
-      Object.fromEntries(pairs),
-      pairs,
-      new Map(pairs),
-      new Headers(pairs),
-      pairs.values(),
-    ])
-      assert.equal(await client.call(request.header, "x-tenant", { headers }), "acme", inspect(headers));
+  await parent.test("a header reaches the handler", async () => {
+    assert.equal(await client.call(request.header, "x-tenant", { headers: { "X-Tenant": "acme" } }), "acme");
   });
 }
 
@@ -242,7 +234,7 @@ async function warningContract(parent: TestContext, { client }): Promise<void> {
     const warnings = "admin" in client ? httpWarnings : [];
     t.mock.method(console, "warn", (message) => warnings.push(message));
     let count = 0;
-    for (const options of ["key", 1, ["key"], { headers: "x-a: 1" }, { headers: ["x-a", "1"] }])
+    for (const options of ["key", 1, ["key"], { headers: new Headers({ "x-a": "1" }) }])
       assert.equal(await client.call(counter.add, "types", undefined, options), ++count);
     assert.equal(warnings.length, 2);
     assert.match(warnings[0], /call: ignoring the options.*idempotencyKey/);

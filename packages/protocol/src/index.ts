@@ -529,5 +529,5 @@ export { requestJson } from "./request-json.ts";
 export { ACTION_HELP } from "./action-help.ts";
 export { closestName } from "./closest-name.ts";
 export { finiteJson } from "./finite-json.ts";
-export { headersOption, type HeadersOption } from "./headers-option.ts";
+export { headersOption } from "./headers-option.ts";
 export { isFirstWarning, warnOfUnknownOptions, type OptionNames } from "./unknown-options.ts";

@@ -36,7 +36,6 @@ import {
   type StreamEvent,
   type StreamTokenOptions,
   type FlowControl,
-  type HeadersOption,
   type QueueOptions,
   type HandlerKind,
   type InvocationAction,
@@ -91,7 +90,7 @@ export type LocalCallOptions = FlowControl &
   QueueOptions & {
     /** Deduplicates calls: calls to the same handler and key with the same idempotency key run only once. */
     readonly idempotencyKey?: string;
-    readonly headers?: HeadersOption;
+    readonly headers?: Readonly<Record<string, string>>;
   };
 
 export type LocalSendOptions = LocalCallOptions & {
