@@ -155,7 +155,9 @@ export async function prepareCase(
     "root.pem": root.cert,
     "client.key": client.key,
     token: "rye\n",
-    plugin: `#!${process.execPath}\n${PLUGIN}`,
+    // The first line of a script cannot name a program whose path has a space.
+    plugin: `#!/bin/sh\nexec "${process.execPath}" "$0.cjs" "$@"\n`,
+    "plugin.cjs": PLUGIN,
     kubeconfig: JSON.stringify({
       "current-context": "one",
       contexts: [{ name: "one", context: { cluster: "c", user: "u" } }],
