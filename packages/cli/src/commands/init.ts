@@ -4,6 +4,7 @@ import { join, relative, resolve } from "node:path";
 import { shownLine } from "@holdfast/protocol";
 
 import { defineCommand, type Command } from "../command.ts";
+import { compilerWarning } from "../init/compiler-warning.ts";
 import { formatSources } from "../init/format-sources.ts";
 import { inspectProject } from "../init/inspect-project.ts";
 import { install, installationsFor, nodeInstruction, nodePackage } from "../init/install-tools.ts";
@@ -48,6 +49,7 @@ export const init: Command = defineCommand({
       else missing.push(command);
     }
     out.endProgress();
+    const warning = compilerWarning(project);
     const path = relative(environment.directory, directory);
     const next = [
       ...(path === "" ? [] : [[`cd ${shownLine(/[^\w./\\-]/.test(path) ? `"${path}"` : path)}`, ""]]),
@@ -62,7 +64,7 @@ export const init: Command = defineCommand({
       [commands.dev, "run the workflow and print example calls"],
     ] as const;
     const width = Math.max(14, ...next.flatMap(([line, what]) => (what === "" ? [] : [line.length])));
-    out.result({ directory, written, services, commands, installed }, () => {
+    out.result({ directory, written, services, commands, installed, warning }, () => {
       out.print(
         written.length === 0
           ? "No files written: all of them already exist."
@@ -75,6 +77,7 @@ export const init: Command = defineCommand({
         );
       const instruction = nodeInstruction(manager, { platform, arch, nodeVersion });
       if (instruction !== undefined) out.print(instruction);
+      if (warning !== undefined) out.print(warning);
       out.print("Next:");
       for (const [line, what] of next) out.print(`  ${line.padEnd(width)} ${what}`.trimEnd());
       out.print(`Add your own services to ${services}. The dev server reloads the file when you save it.`);

@@ -5,6 +5,7 @@ import { dirname, join, relative, sep } from "node:path";
 import type TypeScript from "typescript";
 
 import { typescript } from "../loader/typescript.ts";
+import { isCompilerOlderThan } from "./compiler-version.ts";
 
 export type CompilerSettings = {
   /** The project-relative directory for new sources. A file elsewhere could violate `rootDir` or move the build output. */
@@ -65,6 +66,7 @@ export function readCompilerSettings(tsconfig: string, directory: string): Compi
     importsFromCommonJs:
       module !== ts.ModuleKind.Node16 &&
       module !== ts.ModuleKind.Node18 &&
+      !(followsNode && isCompilerOlderThan("5.8", directory)) &&
       !(emitsRequire && options.verbatimModuleSyntax === true),
     checksLibraries: options.skipLibCheck !== true,
     checksJavaScript: options.checkJs === true,

@@ -212,3 +212,22 @@ test("a .gitignore that is not UTF-8 keeps its bytes", async (t) => {
   await init();
   assert.match(read(".gitignore", "latin1"), /^# café\nnode_modules/);
 });
+
+test("the sample follows the installed compiler, or a warning says what the compiler needs", async (t) => {
+  for (const [version, options, extension, expected = /^$/] of [
+    ["5.4.5", { module: "commonjs", skipLibCheck: true }, "ts"],
+    ["5.6.3", { module: "commonjs" }, "ts", /skipLibCheck/],
+    ["5.7.2", { module: "nodenext" }, "mts"],
+    ["5.7.2", undefined, "ts", /new tsconfig/],
+    ["5.8.2", { module: "nodenext" }, "ts"],
+    ["10.0.0", { module: "nodenext" }, "ts"],
+  ] as const) {
+    const files = {
+      "node_modules/typescript/package.json": { version },
+      ...(options && { ...tsconfig(options), "src/main.ts": "" }),
+    };
+    const { services, warning = "" } = await project(t, files).init();
+    assert.equal(services, `src/services.${extension}`, version);
+    assert.match(warning, expected, version);
+  }
+});
