@@ -22,7 +22,8 @@ type DecisionFormProps = {
 export function DecisionForm({ decision, workflow, onDone }: DecisionFormProps): JSX.Element {
   const { admin } = useSession();
   const { promise, awakeable = "", schema } = decision;
-  const value = useValueForm(schema === true ? undefined : schema, "Value");
+  // Without a schema, the server cannot reject a missing value that the handler needs, and the outcome is final.
+  const value = useValueForm(schema === true ? undefined : schema, "Value", "Resolve without data");
   const { isBusy, problem, setProblem, perform } = useWork();
   const { ask, dialog } = useConfirmation();
   const [isRejecting, setIsRejecting] = useState(false);

@@ -17,6 +17,7 @@ describe("forms and dialogs", IN_BROWSER, () => {
 
   test("a second Enter dismisses a confirmation, and a held Enter does nothing", async () => {
     const page = await openWaiting();
+    await page.getByLabel("Value").fill("true");
     for (const name of ["Resolve…", "Cancel…", "Kill…"]) {
       await page.getByRole("button", { name }).focus();
       for (let repeats = 0; repeats < 4; repeats++) await page.keyboard.down("Enter");
@@ -29,6 +30,21 @@ describe("forms and dialogs", IN_BROWSER, () => {
     await press(page, "Reject…");
     await page.keyboard.type("still open\n");
     await summary(page, /still open$/);
+  });
+
+  test("without a schema, resolving needs a value or the explicit choice of none", async () => {
+    const page = await openWaiting();
+    await press(page, "Resolve…");
+    await page.getByText("This field is required.").waitFor();
+    assert.equal(await page.getByRole("dialog").count(), 0);
+    await page.getByLabel("Value as JSON", { exact: true }).fill("42");
+    await page.getByLabel("Resolve without data").check();
+    await press(page, "Resolve…");
+    await page.getByText("The handler continues without a value.").waitFor();
+    await press(page, "Resolve");
+    await summary(page, /^Succeeded/);
+    const { id } = await harness.find("ask", "person");
+    assert.equal((await harness.holdfast.admin.invocations.get(id)).value?.json, undefined);
   });
 
   test("the Enter that ends an IME composition does not submit", async () => {

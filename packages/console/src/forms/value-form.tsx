@@ -28,31 +28,40 @@ export type ValueForm = {
 };
 
 /**
- * Creates the form. `label` is used for a value that has no name of its own. If `schema` is undefined, any value is accepted
- * and the value is optional.
+ * Creates the form. `label` is used for a value that has no name of its own. If `schema` is undefined, any value is accepted.
+ * A JSON value is optional, unless `omitLabel` is set: the user must then enter a value or select the checkbox with that label.
  */
-export function useValueForm(schema: unknown, label: string): ValueForm {
+export function useValueForm(schema: unknown, label: string, omitLabel?: string): ValueForm {
   const field = useMemo(() => fieldOf(schema), [JSON.stringify(schema)]);
   const [draft, setDraft] = useState(() => draftFor(field));
   const [json, setJson] = useState<string>();
   const [problems, setProblems] = useState(NO_PROBLEMS);
+  const [isOmitted, setIsOmitted] = useState(false);
+  const canOmit = field.kind === "json" && omitLabel !== undefined;
+  const isRequired = field.kind !== "json" || canOmit;
+  const hasValue = !(canOmit && isOmitted);
   const asJson: Field = { kind: "json", hint: field.hint, example: "" };
   const shownField = json === undefined ? field : asJson;
   const shownDraft = json === undefined ? draft : { text: json, parts: {} };
 
   const read = (): EnteredValue | undefined => {
-    const isRequired = field.kind !== "json";
-    const found = valueOf(shownField, shownDraft, isRequired && json === undefined);
+    const found = valueOf(
+      shownField,
+      hasValue ? shownDraft : EMPTY,
+      hasValue && isRequired && json === undefined,
+    );
     setProblems(found.problems);
     if (found.problems.size > 0) return undefined;
     return { value: found.value, text: textOf(found.value) };
   };
   const refuse = (error: unknown): boolean => {
-    const found = error instanceof HoldfastClientError ? error.details["problems"] : undefined;
-    if (!Array.isArray(found) || found.length === 0) return false;
-    const given = found as ReadonlyArray<{ readonly at: string; readonly message: string }>;
-    setProblems(new Map(given.map(({ at, message }) => [at, message])));
-    return true;
+    const found = problemsIn(error);
+    if (found.size > 0) setProblems(found);
+    return found.size > 0;
+  };
+  const omit = (isChecked: boolean): void => {
+    setProblems(NO_PROBLEMS);
+    setIsOmitted(isChecked);
   };
   const switchForm = (): void => {
     setProblems(NO_PROBLEMS);
@@ -68,16 +77,19 @@ export function useValueForm(schema: unknown, label: string): ValueForm {
     refuse,
     fields: (
       <div class="value-form">
-        <FieldInput
-          field={shownField}
-          name={shownField.kind === "group" ? undefined : label}
-          isRequired={field.kind !== "json"}
-          draft={shownDraft}
-          at=""
-          problems={problems}
-          onChange={(next) => (json === undefined ? setDraft(next) : setJson(next.text))}
-        />
-        <Elsewhere problems={problems} field={shownField} />
+        {hasValue && (
+          <FieldInput
+            field={shownField}
+            name={shownField.kind === "group" ? undefined : label}
+            isRequired={isRequired}
+            draft={shownDraft}
+            at=""
+            problems={problems}
+            onChange={(next) => (json === undefined ? setDraft(next) : setJson(next.text))}
+          />
+        )}
+        {canOmit && <Checkbox label={omitLabel} isChecked={isOmitted} onChange={omit} />}
+        <Elsewhere problems={problems} field={hasValue ? shownField : undefined} />
         {field.kind !== "json" && field.kind !== "choice" && (
           <button type="button" class="plain quiet" onClick={switchForm}>
             {json === undefined ? "Edit as JSON" : "Edit as form"}
@@ -86,6 +98,30 @@ export function useValueForm(schema: unknown, label: string): ValueForm {
       </div>
     ),
   };
+}
+
+function problemsIn(error: unknown): Problems {
+  const found = error instanceof HoldfastClientError ? error.details["problems"] : undefined;
+  if (!Array.isArray(found)) return NO_PROBLEMS;
+  const given = found as ReadonlyArray<{ readonly at: string; readonly message: string }>;
+  return new Map(given.map(({ at, message }) => [at, message]));
+}
+
+type CheckboxProps = {
+  readonly label: string;
+  readonly isChecked: boolean;
+  readonly onChange: (isChecked: boolean) => void;
+};
+
+function Checkbox({ label, isChecked, onChange }: CheckboxProps): JSX.Element {
+  return (
+    <div class="choices quiet">
+      <label>
+        <input type="checkbox" checked={isChecked} onChange={() => onChange(!isChecked)} />
+        {label}
+      </label>
+    </div>
+  );
 }
 
 type InputProps = {
@@ -309,9 +345,9 @@ function Elsewhere({
   field,
 }: {
   readonly problems: Problems;
-  readonly field: Field;
+  readonly field: Field | undefined;
 }): JSX.Element | null {
-  const places = new Set(placesOf(field, ""));
+  const places = new Set(field && placesOf(field, ""));
   const others = [...problems].filter(([at]) => !places.has(at));
   if (others.length === 0) return null;
   return (
