@@ -28,7 +28,7 @@ export { Dialog, DismissButton } from "./components/dialog.tsx";
 export { EmptyState } from "./components/empty-state.tsx";
 export { Facts, type Fact } from "./components/facts.tsx";
 export { fieldOf } from "./components/form-field.ts";
-export { Form } from "./components/form.tsx";
+export { Form, VERBATIM_TEXT } from "./components/form.tsx";
 export { Icon } from "./components/icon.tsx";
 export { isComposing } from "./components/input-events.ts";
 export { Name } from "./components/name.tsx";

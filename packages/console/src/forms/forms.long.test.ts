@@ -2,7 +2,9 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 
-import { object, service } from "@holdfast/sdk";
+import { handler, object, service } from "@holdfast/sdk";
+import type { Page } from "playwright-core";
+import { z } from "zod";
 
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
 import { press, summary } from "../../../ui/src/testing/tabs.ts";
@@ -10,9 +12,21 @@ import { ConsoleHarness } from "../testing/console-harness.ts";
 
 const ask = service("ask", { person: async (ctx) => ctx.awakeable().promise });
 const cart = object("cart", { add: async (_ctx, item: unknown) => item });
+const Mail = z.object({ header: z.string().default("a\r\nb"), subject: z.string(), body: z.string() });
+const mail = service("mail", { echo: handler({ input: Mail }, async (_ctx, input) => input) });
+
+async function endComposition(page: Page): Promise<void> {
+  const devtools = await page.context().newCDPSession(page);
+  await devtools.send("Input.dispatchKeyEvent", {
+    type: "keyDown",
+    key: "Enter",
+    text: "\r",
+    windowsVirtualKeyCode: 229,
+  });
+}
 
 describe("forms and dialogs", IN_BROWSER, () => {
-  const harness = new ConsoleHarness([ask, cart]);
+  const harness = new ConsoleHarness([ask, cart, mail]);
   const openWaiting = async () => harness.open(`/invocations/${await harness.send(["ask", "person"])}`);
 
   test("a second Enter dismisses a confirmation, and a held Enter does nothing", async () => {
@@ -51,15 +65,23 @@ describe("forms and dialogs", IN_BROWSER, () => {
     const page = await openWaiting();
     await press(page, "Reject…");
     await page.keyboard.type("first");
-    const devtools = await page.context().newCDPSession(page);
-    await devtools.send("Input.dispatchKeyEvent", {
-      type: "keyDown",
-      key: "Enter",
-      text: "\r",
-      windowsVirtualKeyCode: 229,
-    });
+    await endComposition(page);
     await page.keyboard.type(" second\n");
     await summary(page, /first second$/);
+  });
+
+  test("only Shift+Enter adds a line to a string, and an untouched string keeps its CRLF", async () => {
+    const page = await harness.open("/services/mail");
+    await page.getByLabel("header").focus();
+    await page.keyboard.type("\nhello\none");
+    await endComposition(page);
+    await page.keyboard.press("Shift+Enter");
+    await page.keyboard.type("two\n");
+    assert.deepEqual(JSON.parse(await page.getByLabel("Result").innerText()), {
+      header: "a\r\nb",
+      subject: "hello",
+      body: "one\ntwo",
+    });
   });
 
   test("Enter in the key moves to the input, and a call is not sent twice without confirmation", async () => {

@@ -1,6 +1,7 @@
 /** A form for entering a value, either through the named fields of its schema or as JSON. */
 import { HoldfastClientError } from "@holdfast/client";
 import { shownLine } from "@holdfast/protocol";
+import { VERBATIM_TEXT } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 import { useId, useMemo, useState } from "preact/hooks";
 
@@ -257,7 +258,12 @@ function Line(props: InputProps): JSX.Element {
   return (
     <Labelled {...props} id={id}>
       {isLong ? (
-        <textarea {...common} class={field.kind} rows={field.kind === "json" ? 4 : 2} />
+        <textarea
+          {...common}
+          {...(field.kind === "text" && VERBATIM_TEXT)}
+          class={field.kind}
+          rows={field.kind === "json" ? 4 : 2}
+        />
       ) : (
         <input {...common} autocomplete="off" inputMode={field.kind === "number" ? "decimal" : "text"} />
       )}

@@ -15,6 +15,12 @@ type FormProps = {
   readonly children: ComponentChildren;
 };
 
+/**
+ * The attributes of a textarea whose text is used verbatim. Enter acts as in a single-line field, because a trailing line break
+ * would be an invisible part of the value.
+ */
+export const VERBATIM_TEXT = { "data-verbatim": "", placeholder: "Shift+Enter adds a line" } as const;
+
 export function Form({ onSubmit, ...props }: FormProps): JSX.Element {
   const submit = (event: SubmitEvent): void => {
     event.preventDefault();
@@ -23,17 +29,24 @@ export function Form({ onSubmit, ...props }: FormProps): JSX.Element {
   return <form {...props} onSubmit={submit} onKeyDown={guardEnter} onClickCapture={ignoreRepeatedClick} />;
 }
 
-/** Prevents the browser from submitting the form on an Enter that does not mean "I have finished". */
+/** Lets Enter submit the form only if it means "I have finished". */
 function guardEnter(event: KeyboardEvent): void {
   const { key, target } = event;
-  if (key !== "Enter" || target instanceof HTMLTextAreaElement) return;
+  if (key !== "Enter") return;
+  const isMultiline = target instanceof HTMLTextAreaElement;
+  if (isMultiline && (event.shiftKey || !("verbatim" in target.dataset))) return;
   if (event.repeat || isComposing(event)) return event.preventDefault();
-  if (!(target instanceof HTMLInputElement)) return;
+  if (!isMultiline && !(target instanceof HTMLInputElement)) return;
   if (target.type === "checkbox" || target.type === "radio") return event.preventDefault();
   // A multiline field holds the value for the name or key before it, so the form is not complete yet.
   const fields = [...(target.form?.querySelectorAll<HTMLElement>("input, select, textarea") ?? [])];
   const later = fields.slice(fields.indexOf(target) + 1);
-  if (!later.some((field) => field instanceof HTMLTextAreaElement)) return;
-  event.preventDefault();
-  later[0]?.focus();
+  if (later.some((field) => field instanceof HTMLTextAreaElement)) {
+    event.preventDefault();
+    later[0]?.focus();
+  } else if (isMultiline) {
+    event.preventDefault();
+    // Unlike `requestSubmit`, a click does nothing while the button is disabled.
+    target.form?.querySelector<HTMLElement>("button:not([type=button])")?.click();
+  }
 }

@@ -1,5 +1,5 @@
 /** A form that adds a variable, edits one, or imports a `.env` file. */
-import { fieldOf, Form, useConfirmation } from "@holdfast/ui";
+import { fieldOf, Form, useConfirmation, VERBATIM_TEXT } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
@@ -60,6 +60,7 @@ export function VariableForm({ variables, edited, isOff, onSave, onCancel }: Var
             defaultValue={edited?.value}
             required={edited?.isSecret}
             onInput={readNames}
+            {...VERBATIM_TEXT}
             {...PLAIN_TEXT}
           />
         </label>

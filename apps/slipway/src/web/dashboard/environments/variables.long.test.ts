@@ -14,6 +14,10 @@ describe("variables in the dashboard", IN_BROWSER, () => {
   let page: Page;
   const set = (name: string, value: string, isSecret = false) =>
     new SlipwayClient({ url: harness.url }).setVariable({ project: "shop" }, name, { value, isSecret });
+  const stored = async (name: string) =>
+    (await new SlipwayClient({ url: harness.url }).variables({ project: "shop" })).find(
+      (each) => each.name === name,
+    )?.value;
   const listed = (value: string) => page.getByRole("listitem").getByText(value, { exact: true }).waitFor();
   const valueField = () => page.locator("[name=value]");
 
@@ -36,6 +40,15 @@ describe("variables in the dashboard", IN_BROWSER, () => {
     await page.keyboard.type("\nthird");
     await press(page, "Save");
     await listed("third");
+  });
+
+  test("Enter saves the value, and only Shift+Enter adds a line", async () => {
+    await page.getByLabel("Name").fill("MODE");
+    await page.keyboard.type("\none");
+    await page.keyboard.press("Shift+Enter");
+    await page.keyboard.type("two\n");
+    await page.getByRole("listitem").getByText(/two/).waitFor();
+    assert.equal(await stored("MODE"), "one\ntwo");
   });
 
   test("an edit does not overwrite a change that arrived while the form was open", async () => {
