@@ -30,7 +30,8 @@ export function VariableForm({ variables, edited, isOff, onSave, onCancel }: Var
   const readNames = (event: Event): void => setNames(namesIn(event));
 
   const submit = (event: SubmitEvent): void => {
-    const variable = { name: fieldOf(event, "name"), value: valueField.current?.value ?? "", isSecret };
+    const value = enteredValue(valueField.current?.value ?? "", edited?.value);
+    const variable = { name: fieldOf(event, "name"), value, isSecret };
     // A choice applies to one save, so that the next secret is not stored as a plain variable by accident.
     const reset = (): void => {
       setSecretChoice(undefined);
@@ -82,6 +83,11 @@ export function VariableForm({ variables, edited, isOff, onSave, onCancel }: Var
       {dialog}
     </>
   );
+}
+
+/** A textarea converts every line break to LF, so unchanged text stands for the original value. */
+function enteredValue(text: string, original = ""): string {
+  return text === original.replaceAll(/\r\n?/g, "\n") ? original : text;
 }
 
 type NameFieldProps = { readonly fixed: string | undefined; readonly onInput: (event: Event) => void };

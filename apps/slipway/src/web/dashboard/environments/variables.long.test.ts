@@ -51,6 +51,15 @@ describe("variables in the dashboard", IN_BROWSER, () => {
     assert.equal(await stored("MODE"), "one\ntwo");
   });
 
+  test("an edit keeps the line breaks of an untouched value", async () => {
+    const value = "a\r\nb\rc\n";
+    await set("LINES", value);
+    await press(page, "Edit LINES");
+    await press(page, "Save");
+    await page.getByText("To import a .env file").waitFor();
+    assert.equal(await stored("LINES"), value);
+  });
+
   test("an edit does not overwrite a change that arrived while the form was open", async () => {
     await press(page, "Edit MODE");
     await harness.world.advance("1s");
