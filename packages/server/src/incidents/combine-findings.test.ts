@@ -5,6 +5,7 @@ import { HOUR } from "@holdfast/protocol";
 
 import { bulkAction, cancelAction } from "./actions.ts";
 import { combineFindings, withoutPassedOn, withRemoteCauses } from "./combine-findings.ts";
+import { pastImpact } from "./past-impact.ts";
 
 const BANK = { service: "bank", handler: "charge" };
 
@@ -35,6 +36,19 @@ it("adds the poisoned calls of a partition to the outage in another one, unless 
       ["poisoned", "note", 1],
     ],
   );
+});
+
+it("describes the combined impact of an ended incident in the past tense", () => {
+  const impact = "1 call failed";
+  const final = finding("failing", { impact, state: { isFinal: true } });
+  for (const part of [final, finding("rejected", { impact }), finding("slowdown", { impact })])
+    assert.match(
+      pastImpact(combineFindings([[part], [part]])[0]).impact,
+      /^2 calls were affected in 2 partitions/,
+    );
+  const [mixed] = combineFindings([[final], [finding("failing", { impact })]]);
+  assert.match(mixed.impact, /^2 calls are affected/);
+  assert.equal(pastImpact(mixed).impact, "2 calls were affected at the peak");
 });
 
 it("suggests an action with a filter only if every affected partition considers it safe", () => {

@@ -6,6 +6,7 @@ import { FAILED_UNDOS_MAX } from "../metrics/failed-undos.ts";
 import { bulkAction } from "./actions.ts";
 import { addTags } from "./failed-undos.ts";
 import { failingIdentity, mergeFindings, worstFirst, worstOf, type Finding } from "./finding.ts";
+import { reportsCompletedWork } from "./past-impact.ts";
 import { LASTING_MS } from "./stopped-rows.ts";
 import { awaitedBy, type Waits } from "./waits.ts";
 
@@ -53,7 +54,8 @@ function combine(identity: string, parts: readonly Part[]): Finding {
   const isSameState = findings.every((finding) => finding.state?.isFinal === ownState?.isFinal);
   const example = findings.find(({ impact }) => impact !== undefined)?.impact;
   const affected = findings.filter((finding) => finding.calls > 0).length;
-  const total = `${counted(calls, "call is", "calls are")} affected in ${counted(partitions.length, "partition")}`;
+  const verb = findings.every(reportsCompletedWork) ? "were" : "are";
+  const total = `${counted(calls, "call")} ${verb} affected in ${counted(partitions.length, "partition")}`;
   return {
     ...kept,
     ...(isSameState && ownState && { state: ownState }),
