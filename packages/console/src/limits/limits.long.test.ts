@@ -57,6 +57,19 @@ describe("limits in the console", IN_BROWSER, () => {
     await summary(page, "No limit rules");
   });
 
+  test("editing a limit keeps the line breaks of the description", async () => {
+    const { limitRules } = harness.holdfast.admin;
+    const description = "first\r\nsecond\n";
+    await limitRules.set({ pattern: "tenant-2", concurrency: 1, description });
+    const page = await harness.open("/limits");
+    await press(page, "Edit rule tenant-2");
+    await page.getByRole("form").getByLabel("Concurrency").fill("2");
+    await press(page, "Save");
+    await page.getByText("Saved rule tenant-2.").waitFor();
+    assert.equal((await limitRules.list())[0]?.description, description);
+    await limitRules.delete("tenant-2");
+  });
+
   test("a rate limit survives pausing and resuming its service, and every page shows the pause", async () => {
     const page = await harness.open("/limits");
     await press(page, "Add a rule…");
