@@ -98,13 +98,18 @@ export class Transport {
   }
 }
 
+/** `fetch` derives these from the body. A length that was copied from another request would truncate the input. */
+const FRAMING_HEADER = /^(content-length|transfer-encoding)$/i;
+
 /**
- * Drops headers that have no value. If names differ only in case, keeps the last header, because `fetch` would join their
- * values. Throws a TypeError for characters that are invalid in a header, because `fetch` would otherwise fail as if the
- * server were unreachable.
+ * Drops framing headers and headers that have no value. If names differ only in case, keeps the last header, because
+ * `fetch` would join their values. Throws a TypeError for characters that are invalid in a header, because `fetch` would
+ * otherwise fail as if the server were unreachable.
  */
 function sendable(headers: Readonly<Record<string, string>>): Record<string, string> {
-  const given = Object.entries(headers).filter(([, value]) => value !== undefined && value !== null);
+  const given = Object.entries(headers).filter(
+    ([name, value]) => value !== undefined && value !== null && !FRAMING_HEADER.test(name),
+  );
   for (const [name, value] of given) {
     const odd = /[^\t\x20-\x7e\x80-\xff]/u.exec(value)?.[0];
     if (odd === undefined) continue;
@@ -135,9 +140,9 @@ function pathOf(segments: readonly string[]): string {
 }
 
 function encodeSegment(segment: string): string {
-  if (typeof segment !== "string" && typeof segment !== "number") {
+  if (typeof segment !== "string" && !Number.isFinite(segment)) {
     throw new TypeError(
-      `An ID, key or name must be a string, but got ${segment === null ? "null" : typeof segment}.`,
+      `An ID, key or name must be a string, but got ${segment === null || typeof segment === "number" ? String(segment) : typeof segment}.`,
     );
   }
   // A lone surrogate has no UTF-8 encoding. It becomes U+FFFD, as it does in a handler.

@@ -155,6 +155,10 @@ async function callContract(t: TestContext, { client }): Promise<void> {
     assert.equal(await run.attach(), "done");
   });
 
+  await t.test("NaN is not a workflow key", async () => {
+    await assert.rejects(async () => client.workflow(signup, Number.NaN).submit(), /key/);
+  });
+
   await t.test("a numeric idempotency key equals its string", async () => {
     for (const idempotencyKey of [17, "17", 17n, { toString: () => "17" }])
       assert.equal(await client.call(counter.add, "numeric", undefined, { idempotencyKey }), 1);
@@ -207,6 +211,15 @@ async function headerContract(parent: TestContext, { client, engines }): Promise
       );
     assert.equal(mock.callCount(), isServer ? 0 : 4);
     for (const call of mock.calls) assert.doesNotMatch(call.arguments[0], /s3cret/);
+  });
+
+  await parent.test("the framing headers of a forwarded request do not change the input", async () => {
+    for (const framing of [
+      { "content-length": "0" },
+      { "Content-Length": "2" },
+      { "transfer-encoding": "chunked" },
+    ])
+      assert.equal(await client.call(request.header, "x-a", { headers: { ...framing, "x-a": "1" } }), "1");
   });
 
   await parent.test("a header reaches the handler", async () => {
