@@ -75,12 +75,16 @@ test("the lock is still enforced when the owner file cannot be read", async (t) 
 });
 
 const isRoot = process.getuid?.() === 0;
-test("root leaves a lock that the directory's owner can take", { skip: !isRoot }, async (t) => {
-  const directory = temporaryDirectory(t);
-  chownSync(directory, 65_534, 65_534);
-  await (await lockDirectory(directory)).release();
-  assert.deepEqual(
-    readdirSync(directory).map((name) => statSync(join(directory, name)).uid),
-    [65_534, 65_534],
-  );
-});
+test(
+  "root leaves a lock that the directory's owner can take",
+  { skip: !isRoot && "needs root" },
+  async (t) => {
+    const directory = temporaryDirectory(t);
+    chownSync(directory, 65_534, 65_534);
+    await (await lockDirectory(directory)).release();
+    assert.deepEqual(
+      readdirSync(directory).map((name) => statSync(join(directory, name)).uid),
+      [65_534, 65_534],
+    );
+  },
+);
