@@ -7,7 +7,7 @@ import {
   EVENT_OPTIONS,
   FLOW_OPTIONS,
   headersOption,
-  identifierOption,
+  idempotencyKeyOption,
   limitOption,
   READ_STREAM_OPTIONS,
   STREAM_TOKEN_OPTIONS,
@@ -319,7 +319,7 @@ function requestOf(
   raw: CallOptions | undefined,
 ): RequestOptions {
   const options = raw ?? {};
-  const idempotencyKey = validated(() => identifierOption(options.idempotencyKey, "idempotencyKey"));
+  const idempotencyKey = validated(() => idempotencyKeyOption(options.idempotencyKey));
   const isRepeatable = idempotencyKey !== undefined;
   return {
     method: "POST",

@@ -88,6 +88,7 @@ export class WorkflowHandle<Ref extends AnyWorkflowRef> {
    * started.
    */
   submit(...args: SubmitArgs<Ref>): Promise<SendResponse> {
+    warnOfUnknownOptions(args.at(1), {}, "submit");
     const { service, handler } = this.#workflow;
     return this.#transport.json(callPath("send", [service, this.key, handler], this.#flow), {
       method: "POST",

@@ -243,15 +243,29 @@ async function warningContract(parent: TestContext, { client }): Promise<void> {
     );
   });
 
-  await parent.test("options and headers of the wrong type cause one warning each", async (t) => {
-    const warnings = "admin" in client ? httpWarnings : [];
-    t.mock.method(console, "warn", (message) => warnings.push(message));
-    let count = 0;
-    for (const options of ["key", 1, ["key"], { headers: new Headers({ "x-a": "1" }) }])
-      assert.equal(await client.call(counter.add, "types", undefined, options), ++count);
-    assert.equal(warnings.length, 2);
-    assert.match(warnings[0], /call: ignoring the options.*idempotencyKey/);
-    assert.match(warnings[1], /Ignoring the option "headers"/);
+  await parent.test(
+    "options and headers of the wrong type, and a padded key, cause one warning each",
+    async (t) => {
+      const warnings = "admin" in client ? httpWarnings : [];
+      t.mock.method(console, "warn", (message) => warnings.push(message));
+      let count = 0;
+      for (const options of ["key", 1, ["key"], { headers: new Headers({ "x-a": "1" }) }])
+        assert.equal(await client.call(counter.add, "types", undefined, options), ++count);
+      await client.call(counter.add, "types", undefined, { idempotencyKey: "padded " });
+      assert.equal(warnings.length, 3);
+      assert.match(warnings[2], /ends with whitespace/);
+      assert.match(warnings[0], /call: ignoring the options.*idempotencyKey/);
+      assert.match(warnings[1], /Ignoring the option "headers"/);
+    },
+  );
+
+  await parent.test("an unknown option of a workflow's handle causes a warning", async (t) => {
+    const { mock } = t.mock.method(console, "warn", () => {});
+    const options = { [`timeout${++typos}`]: "1h" };
+    const run = client.workflow(signup, "options");
+    await run.submit(undefined, options);
+    await run.attach(options);
+    assert.match(mock.calls.map((call) => call.arguments[0]).join(), /submit: ignoring.*attach: ignoring/);
   });
 
   await parent.test("a call that only a server rejects causes a warning elsewhere", async (t) => {

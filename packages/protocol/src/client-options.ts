@@ -5,7 +5,7 @@ import { flowOf } from "./flow-control.ts";
 import type { FlowControl } from "./message.ts";
 import type { QueueOptions } from "./queue-options.ts";
 import type { CancelStreamOptions, ReadStreamOptions, StreamTokenOptions } from "./stream-api.ts";
-import type { OptionNames } from "./unknown-options.ts";
+import { isFirstWarning, warnOnConsole, type OptionNames } from "./unknown-options.ts";
 
 export const FLOW_OPTIONS: OptionNames<FlowControl & QueueOptions> = {
   scope: true,
@@ -57,14 +57,23 @@ export function flowOption(options: FlowControl | null | undefined): FlowControl
   });
 }
 
+/** The key is not trimmed, because a retry must match the key that an earlier version stored. */
+export function idempotencyKeyOption(
+  raw: unknown,
+  warn: (message: string) => void = warnOnConsole,
+): string | undefined {
+  const key = identifierOption(raw, "idempotencyKey");
+  const message =
+    "An idempotency key starts or ends with whitespace, which HTTP removes but an in-process engine keeps. Trim or encode the key.";
+  if (key !== undefined && /^[ \t]|[ \t]$/.test(key) && isFirstWarning(warn, message)) warn(message);
+  return key;
+}
+
 /**
  * Converts an identifier to a string. Numbers and objects such as database IDs are accepted. A value whose string does not
  * identify it, such as NaN, false or a promise, is rejected, because unrelated calls would share that string.
  */
-export function identifierOption(
-  raw: unknown,
-  name: "scope" | "limitKey" | "idempotencyKey",
-): string | undefined {
+function identifierOption(raw: unknown, name: "scope" | "limitKey" | "idempotencyKey"): string | undefined {
   if (raw === undefined || raw === null) return undefined;
   if (typeof raw === "string") return raw;
   const text = identifyingString(raw);

@@ -512,7 +512,7 @@ export {
   EVENT_OPTIONS,
   FLOW_OPTIONS,
   flowOption,
-  identifierOption,
+  idempotencyKeyOption,
   READ_STREAM_OPTIONS,
   STREAM_TOKEN_OPTIONS,
 } from "./client-options.ts";

@@ -52,7 +52,7 @@ export function warnOfUnknownOptions(
   };
   if (typeof options === "object" && options !== null && !(Symbol.iterator in options))
     visit(options, names, "");
-  else if (!isAbsent(options)) {
+  else if (!isAbsent(options) && Object.keys(names).length > 0) {
     // This is not an error, because `array.map(fn)` passes an index. The value is not shown, because it can be a secret.
     const subject = `${where}: ignoring the options, because they are not a plain object.`;
     if (isFirstWarning(recipient, subject))
@@ -76,6 +76,7 @@ function dottedName(name: string, value: unknown, root: Names): string | undefin
 /** Suggests the option that `name` misspells, misplaces, extends or abbreviates, in that order. */
 function advice(name: string, siblings: Names, prefix: string, root: Names): string {
   const known = Object.keys(siblings);
+  if (known.length === 0) return "This function has no options.";
   const lower = name.toLowerCase();
   const overlapping = known.filter(
     (each) =>

@@ -17,7 +17,7 @@ import {
   FLOW_OPTIONS,
   flowOption,
   headersOption,
-  identifierOption,
+  idempotencyKeyOption,
   isFirstWarning,
   READ_STREAM_OPTIONS,
   STREAM_TOKEN_OPTIONS,
@@ -287,6 +287,7 @@ export class LocalClient {
     return {
       key,
       submit: async (...args) => {
+        warnOfUnknownOptions(args.at(1), {}, "submit", this.#onWarning);
         const { id, isNew } = await this.#submit(
           workflow,
           { key, input: args[0], options: flow ?? {} },
@@ -294,7 +295,7 @@ export class LocalClient {
         );
         return { invocationId: id, status: isNew ? "Accepted" : "PreviouslyAccepted" };
       },
-      attach: async () => begun().attach(),
+      attach: async (...args) => begun().attach(...args),
       output: async () => begun().output(),
       cancel: () => newest().cancel(),
       resume: () => newest().resume(),
@@ -306,7 +307,10 @@ export class LocalClient {
   handle<Output = unknown>(invocationId: string): LocalHandle<Output> {
     return {
       invocationId,
-      attach: () => this.#outcome(invocationId) as Promise<Output>,
+      attach: (options?: unknown) => {
+        warnOfUnknownOptions(options, {}, "attach", this.#onWarning);
+        return this.#outcome(invocationId) as Promise<Output>;
+      },
       output: async () => {
         const row = this.#engine.tables.invocations.get(invocationId);
         if (row !== undefined && row.result === undefined) return undefined;
@@ -530,7 +534,7 @@ export class LocalClient {
       service,
       key: isDelivery ? given.toWellFormed() : given,
       input,
-      idempotencyKey: identifierOption(options.idempotencyKey, "idempotencyKey"),
+      idempotencyKey: idempotencyKeyOption(options.idempotencyKey, this.#onWarning),
       headers: headersOption(options.headers, this.#onWarning),
     });
     // Await only if necessary, so that other calls are proposed in the order in which they were made.

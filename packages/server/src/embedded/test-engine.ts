@@ -241,9 +241,9 @@ export class TestEngine extends LocalClient {
     const handle = super.handle<Output>(invocationId);
     return {
       ...handle,
-      attach: async () => {
+      attach: async (...args) => {
         using _ = this.#standstill.watch(invocationId);
-        return await (this.#replays?.guard(handle.attach()) ?? handle.attach());
+        return await (this.#replays?.guard(handle.attach(...args)) ?? handle.attach(...args));
       },
     };
   }
@@ -359,7 +359,7 @@ type Results<Output> = Pick<LocalHandle<Output>, "attach" | "output">;
 
 function orKept<Output>(handle: Results<Output>, kept: KeptResult<Output>): Results<Output> {
   return {
-    attach: () => kept() ?? handle.attach(),
+    attach: (...args) => kept() ?? handle.attach(...args),
     output: () => kept()?.then((value) => ({ value })) ?? handle.output(),
   };
 }
