@@ -22,6 +22,11 @@ describe("a clone on Windows", { skip: NEEDS_WINE }, () => {
     assert.match(await wine.run([wine.npm, "run", "prepack"], { directory }), /^dist: \d+ files/m);
   });
 
+  it("deploys Slipway's sample with `npm start`", async () => {
+    const options = ["--once", "--edge-port", "0", "--control-port", "0"];
+    assert.match(await wine.run([wine.npm, "start", "--", ...options], { directory }), /sample-app is live/);
+  });
+
   it("passes the quick tests of the SDK, the engine, the storage and `dev`", async () => {
     const paths = ["sdk", "engine", "storage", "cli/src/dev"].flatMap((path) => [
       "--only",
