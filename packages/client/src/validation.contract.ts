@@ -165,34 +165,18 @@ async function callContract(t: TestContext, { client }): Promise<void> {
   });
 }
 
-async function headerContract(parent: TestContext, { client, engines }): Promise<void> {
-  await parent.test("the idempotency-key header equals the option, which takes precedence", async () => {
-    for (const options of [
-      { headers: { "idempotency-key": "a" } },
-      { headers: { "Idempotency-Key": "a" } },
-      { idempotencyKey: "a" },
-      { idempotencyKey: "a", headers: { "IDEMPOTENCY-KEY": "b" } },
-    ])
-      assert.equal(await client.call(counter.add, "header", undefined, options), 1);
-  });
-
-  await parent.test("headers set the limit key and the queue options", async () => {
-    const send = (options): Promise<object> => client.send(request.header, "a", { delay: "1h", ...options });
-    for (const [limitKey, expected] of [
-      [undefined, "eu"],
-      ["us", "us"],
-    ]) {
-      const { invocationId } = await send({
-        scope: "shop",
-        limitKey,
-        headers: { "X-Restate-Limit-Key": "eu/" },
-      });
-      const [row] = engines.flatMap(({ tables }) => tables.invocations.get(invocationId) ?? []);
-      assert.equal(row.target.limitKey, expected);
-    }
-    const headers = { "X-Holdfast-Queue": "priority=high" };
-    await assert.rejects(send({ headers }), { code: "queue-options-invalid" });
-    await send({ headers, priority: 1 });
+async function headerContract(parent: TestContext, { client }): Promise<void> {
+  await parent.test("a header that a server reads as an option causes one warning elsewhere", async (t) => {
+    const { mock } = t.mock.method(console, "warn", () => {});
+    const isServer = "admin" in client;
+    const add = (options): Promise<number> =>
+      client.call(counter.add, "header", undefined, { scope: "shop", ...options });
+    assert.equal(await add({ idempotencyKey: "a", headers: { "IDEMPOTENCY-KEY": "b" } }), 1);
+    assert.equal(mock.callCount(), 0);
+    const headers = { "Idempotency-Key": "a", "X-Restate-Limit-Key": "eu", "X-Holdfast-Queue": "priority=1" };
+    assert.deepEqual([await add({ headers }), await add({ headers })], isServer ? [1, 1] : [2, 3]);
+    assert.equal(mock.callCount(), isServer ? 0 : 3);
+    for (const call of mock.calls) assert.match(call.arguments[0], /has no effect.*Use .*option/);
   });
 
   await parent.test("a credential that a server drops causes one warning elsewhere", async (t) => {

@@ -68,18 +68,17 @@ import { newRuleWarning } from "../engine/limit-rule-warning.ts";
 import { sendEvent, sendEvents } from "../engine/send-events.ts";
 import { createStreamToken } from "../engine/stream-tokens.ts";
 import { awakeableInput } from "../ingress/awakeables.ts";
-import { queueingIn } from "../ingress/call-headers.ts";
 import { joinRedelivery } from "../ingress/deliveries.ts";
 import { defaultCallLimits } from "../ingress/ingress-settings.ts";
 import { invokeRecord, requireServerRules, validateCall, type ParsedCall } from "../ingress/invoke-record.ts";
-import { flowOfRequest, requireScope } from "../ingress/scopes.ts";
+import { requireScope } from "../ingress/scopes.ts";
 import { workflowNotStarted } from "../ingress/targets.ts";
 import { changesOf, type LimitRules } from "./limit-rules.ts";
 import {
   prepareLocalEvent,
   prepareLocalEvents,
   prepareLocalInput,
-  warnOfCredentials,
+  warnOfServerHeaders,
 } from "./local-input.ts";
 import { describeInvocation, listInvocations } from "./local-invocations.ts";
 import { LocalPromise } from "./local-promise.ts";
@@ -538,11 +537,8 @@ export class LocalClient {
       headers: headersOption(options.headers, this.#onWarning),
     });
     // Await only if necessary, so that other calls are proposed in the order in which they were made.
-    const { key, idempotencyKey, value, headers, optionHeaders } =
-      prepared instanceof Promise ? await prepared : prepared;
-    const chosen = flowOption(options);
-    const flow =
-      chosen.limitKey === undefined ? flowOfRequest({ headers: optionHeaders }, chosen.scope, "") : chosen;
+    const { key, idempotencyKey, value, headers } = prepared instanceof Promise ? await prepared : prepared;
+    const flow = flowOption(options);
     const parsed = {
       service,
       handler,
@@ -552,11 +548,11 @@ export class LocalClient {
       flow,
       idempotencyKey,
       delay: durationOption(options.delay),
-      queueing: readQueueOptions(options) ?? queueingIn(optionHeaders),
+      queueing: readQueueOptions(options),
     };
     const call = validateCall(parsed, this.#engine.now());
     this.#warnIfServerRejects(parsed);
-    warnOfCredentials(headers, this.#onWarning);
+    if (!isDelivery) warnOfServerHeaders(headers, idempotencyKey !== undefined, this.#onWarning);
     const message = encodeMessage({ type: MessageType.Input, headers, value });
     const record = invokeRecord(this.#engine, call, value, { input: message, digest: undefined });
     refuseIfPaused(this.#engine.tables, record);

@@ -3,6 +3,7 @@
 import {
   encodeEvent,
   encodeValue,
+  IngressHeader,
   isFirstWarning,
   requireListLength,
   requireRawBytes,
@@ -16,15 +17,15 @@ import {
 
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { isCredentialHeader } from "../http/stored-headers.ts";
-import { idempotencyKeyIn } from "../ingress/call-headers.ts";
-import { deliveryHeaders, VERIFIED, verifyDelivery, type Delivery } from "../ingress/deliveries.ts";
+import {
+  deliveryHeaders,
+  missingKeyHeader,
+  VERIFIED,
+  verifyDelivery,
+  type Delivery,
+} from "../ingress/deliveries.ts";
 
-export type LocalInput = Delivery & {
-  readonly value: Uint8Array;
-  readonly headers: readonly Header[];
-  /** The headers that may set call options, by lowercase name. A delivery has none, because no signature covers them. */
-  readonly optionHeaders: Readonly<Record<string, string>>;
-};
+export type LocalInput = Delivery & { readonly value: Uint8Array; readonly headers: readonly Header[] };
 
 type LocalCall = Delivery & {
   readonly service: string;
@@ -43,8 +44,10 @@ export function prepareLocalInput(
   const headers: Header[] = Object.entries(given ?? {})
     .filter(([, text]) => text !== undefined && text !== null)
     .map(([name, text]) => [name, String(text)]);
+  if (handler?.verifies !== true && handler?.idempotencyHeader === undefined)
+    return { key, idempotencyKey, value, headers };
   const byName = Object.fromEntries(headers.map(([name, text]) => [name.toLowerCase(), text]));
-  if (handler?.verifies === true) {
+  if (handler.verifies === true) {
     return verifyDelivery(engine, { service, handler, key }, { headers: byName }, bytes ?? value).then(
       (delivery) => ({
         key: delivery.key,
@@ -52,28 +55,47 @@ export function prepareLocalInput(
         value,
         // The application usually forwards the headers of its own request, which may contain credentials.
         headers: [...deliveryHeaders(byName), VERIFIED],
-        optionHeaders: {},
       }),
     );
   }
-  return {
-    key,
-    idempotencyKey: idempotencyKeyIn(byName, handler, idempotencyKey),
-    value,
-    headers,
-    optionHeaders: byName,
-  };
+  const { idempotencyHeader: name = "" } = handler;
+  const named = byName[name] ?? idempotencyKey;
+  if (typeof named !== "string" || named === "") throw missingKeyHeader(name);
+  return { key, idempotencyKey: named, value, headers };
 }
 
-/** Credentials are not dropped as they are by the ingress, because the handlers of existing programs can depend on them. */
-export function warnOfCredentials(headers: readonly Header[], warn: (message: string) => void): void {
+/** The headers from which a server reads call options. */
+const OPTION_HEADERS: ReadonlyMap<string, string> = new Map([
+  [IngressHeader.idempotencyKey, "the option idempotencyKey"],
+  [IngressHeader.limitKey, "the option limitKey"],
+  [IngressHeader.queue, "queue options, such as priority"],
+]);
+
+/**
+ * Warns about the headers that a server treats differently. In process, a header is only data for the handler. Released
+ * programs depend on that when they forward the headers of one request to several calls.
+ */
+export function warnOfServerHeaders(
+  headers: readonly Header[],
+  hasIdempotencyKey: boolean,
+  warn: (message: string) => void,
+): void {
+  const warnOnce = (message: string): void => {
+    if (isFirstWarning(warn, message)) warn(message);
+  };
   for (const [given] of headers) {
     const name = given.toLowerCase();
-    if (!isCredentialHeader(name)) continue;
-    const message =
-      `The credential header ${JSON.stringify(name)} is stored in the journal and passed to the handler, ` +
-      "but a server would drop it. Remove it from the call's headers.";
-    if (isFirstWarning(warn, message)) warn(message);
+    if (name === IngressHeader.idempotencyKey && hasIdempotencyKey) continue;
+    const option = OPTION_HEADERS.get(name);
+    if (option !== undefined)
+      warnOnce(
+        `The header "${name}" has no effect on an in-process call, but a server would apply it. Use ${option}.`,
+      );
+    else if (isCredentialHeader(name))
+      warnOnce(
+        `The credential header ${JSON.stringify(name)} is stored in the journal and passed to the handler, ` +
+          "but a server would drop it. Remove it from the call's headers.",
+      );
   }
 }
 

@@ -4,7 +4,13 @@
  */
 
 import type { Invocation, Outcome, OutcomeDetail } from "@holdfast/engine";
-import { HoldfastError, IngressHeader, type Result, type SendResponse } from "@holdfast/protocol";
+import {
+  HoldfastError,
+  IngressHeader,
+  readQueueText,
+  type Result,
+  type SendResponse,
+} from "@holdfast/protocol";
 
 import { TIME_MAX } from "../base/clock.ts";
 import { decodeUtf8 } from "../base/strict-json.ts";
@@ -18,9 +24,9 @@ import { splitTarget } from "../http/request-path.ts";
 import { sendError, sendJson } from "../http/response.ts";
 import type { HeaderFilter } from "../http/stored-headers.ts";
 import { requirePublic, type CallAddress } from "./addressing.ts";
-import { idempotencyKeyIn, queueingIn } from "./call-headers.ts";
 import {
   joinRedelivery,
+  missingKeyHeader,
   refuseCallOptions,
   VERIFIED,
   verifyDelivery,
@@ -128,6 +134,7 @@ export function handleCall(
 function parseCall(req: HttpRequest, address: CallAddress, query: string): ParsedCall {
   const { service, handler, key, mode } = address;
   const idempotencyKey = handler.verifies === true ? undefined : idempotencyKeyOf(req, address);
+  const queue = req.headers[IngressHeader.queue];
   return {
     service,
     handler: handler.name,
@@ -137,7 +144,7 @@ function parseCall(req: HttpRequest, address: CallAddress, query: string): Parse
     flow: flowOfRequest(req, address.scope, query),
     idempotencyKey,
     delay: query === "" ? undefined : (new URLSearchParams(query).get("delay") ?? undefined),
-    queueing: queueingIn(req.headers),
+    queueing: typeof queue === "string" ? readQueueText(queue) : undefined,
   };
 }
 
@@ -348,8 +355,11 @@ export function expiryHeader(engine: EngineAccess, id: string): string[] {
 }
 
 function idempotencyKeyOf(req: HttpRequest, address: CallAddress): string | undefined {
-  const sent = idempotencyKeyIn(req.headers, address.handler);
-  if (sent === undefined) return undefined;
+  const { idempotencyHeader: named } = address.handler;
+  const sent =
+    (named === undefined ? undefined : req.headers[named]) ?? req.headers[IngressHeader.idempotencyKey];
+  if (typeof sent !== "string" && named !== undefined) throw missingKeyHeader(named);
+  if (typeof sent !== "string") return undefined;
   // Node decodes header bytes as Latin-1, but the same key in a path is UTF-8.
   const key = decodeUtf8(Buffer.from(sent, "latin1"));
   if (key === undefined)

@@ -27,11 +27,7 @@ export function requireScope(scope: string | undefined): Pick<FlowControl, "scop
  * Reads a request's scope and limit key. The header takes precedence over the query. An empty limit key means none, and a
  * trailing slash is ignored.
  */
-export function flowOfRequest(
-  req: Pick<HttpRequest, "headers">,
-  scope: string | undefined,
-  query: string,
-): FlowControl {
+export function flowOfRequest(req: HttpRequest, scope: string | undefined, query: string): FlowControl {
   const header = req.headers[IngressHeader.limitKey];
   const given =
     typeof header === "string" ? header : query === "" ? null : new URLSearchParams(query).get("limit-key");
