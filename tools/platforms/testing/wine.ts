@@ -43,8 +43,9 @@ export class Wine extends Emulator {
     cpSync(npm, join(wine.#nodeDirectory, "node_modules/npm"), { recursive: true, dereference: true });
     for (const name of ["npm.cmd", "npx.cmd"])
       cpSync(join(npm, "bin", name), join(wine.#nodeDirectory, name));
-    // Without a persistent server, Wine boots again whenever the last process has exited.
-    wine.#server("--persistent");
+    // Without a persistent server, Wine boots again whenever the last process has exited. The timeout, in seconds,
+    // ends the server of a test that was killed.
+    wine.#server("--persistent=60");
     await wine.run(["--version"]);
     return wine;
   }
