@@ -99,6 +99,8 @@ function differentFields(a: Command, b: Command): CommandDifference | undefined 
     case MessageType.ReadList:
     case MessageType.EmitEvent:
     case MessageType.RequestEvent:
+    case MessageType.CancelCalls:
+    case MessageType.EndCalls:
       return differentExtension(a, b as ExtensionCommand);
     case MessageType.ClearAllState:
     case MessageType.GetEagerStateKeys:
@@ -109,6 +111,7 @@ function differentFields(a: Command, b: Command): CommandDifference | undefined 
 
 /** The compared fields of stream, list and event commands. A release may change limits and `lookBackMs`. */
 const EXTENSION_FIELDS = [
+  "call",
   "event",
   "key",
   "scope",

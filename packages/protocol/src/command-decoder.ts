@@ -93,6 +93,8 @@ export function readCommand(reader: ProtobufReader, type: number): Command | und
     case MessageType.ReadList:
     case MessageType.EmitEvent:
     case MessageType.RequestEvent:
+    case MessageType.CancelCalls:
+    case MessageType.EndCalls:
       return readExtension(reader, type);
     case MessageType.Reschedule:
       return readReschedule(reader);

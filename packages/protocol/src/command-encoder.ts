@@ -87,6 +87,8 @@ function writeFields(writer: ProtobufWriter, command: Command): void {
     case MessageType.ReadList:
     case MessageType.EmitEvent:
     case MessageType.RequestEvent:
+    case MessageType.CancelCalls:
+    case MessageType.EndCalls:
       return writeExtension(writer, command);
     case MessageType.Reschedule:
       writer.string(1, command.target);

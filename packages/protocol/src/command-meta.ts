@@ -1,4 +1,5 @@
 /** The fields that all commands share. */
+import type { CancellationRule } from "./cancellation.ts";
 
 export type Header = readonly [name: string, value: string];
 
@@ -39,4 +40,11 @@ export type CommandMeta = {
    * the pairs (`Positions`). Older SDKs do not set this.
    */
   readonly positions?: readonly Header[];
+  /**
+   * The invocation's cancellation rule. Set on the first command and on calls. If the first command has none, the invocation
+   * does not end its callees when it fails. Never part of the replay comparison.
+   */
+  readonly cancellation?: CancellationRule;
+  /** The command was issued through `ctx.cleanup`, so no cancellation affects it. Never part of the replay comparison. */
+  readonly isCleanup?: true;
 };

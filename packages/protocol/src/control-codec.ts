@@ -47,11 +47,12 @@ const IS_BLOCKED = 102;
 /** The values of `SuspendRequest.early`, by their number in the encoding. */
 const EARLY_SUSPENSIONS = [undefined, "if-blocked", "provisional"] as const;
 
-type StartFlag = "takesSchemaNotes" | "isCodeReplaced" | "isMetered";
+type StartFlag = "takesSchemaNotes" | "isCodeReplaced" | "isMetered" | "endsCalls";
 const START_FLAGS = new Map<number, StartFlag>([
   [120, "takesSchemaNotes"],
   [123, "isCodeReplaced"],
   [126, "isMetered"],
+  [127, "endsCalls"],
 ]);
 
 export type ControlMessage = Exclude<Message, JournalMessage>;
@@ -191,6 +192,7 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   writer.uint32(124, start.passedEntries ?? 0);
   writer.uint32(125, start.givenEntries ?? 0);
   writer.bool(126, start.isMetered === true);
+  writer.bool(127, start.endsCalls === true);
   if (start.tags !== undefined) {
     const mark = writer.begin(130);
     writeTags(writer, start.tags);

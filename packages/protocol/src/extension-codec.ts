@@ -46,6 +46,8 @@ const LAYOUTS: { readonly [Each in ExtensionMessage as Each["type"]]: Layout<Eac
   ],
   [MessageType.EmitEvent]: [...TOPIC, ["id", "text"], ["value", "bytes"]],
   [MessageType.RequestEvent]: [...TOPIC, ["after", "number"], ["lookBackMs", "number"], COMPLETION],
+  [MessageType.CancelCalls]: [["call", "number"]],
+  [MessageType.EndCalls]: [COMPLETION],
 };
 
 const LIST_RANGE: Layout<ListRange> = [

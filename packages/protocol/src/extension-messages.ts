@@ -1,4 +1,4 @@
-/** The session messages of streams, lists and events. All of them are Holdfast extensions. */
+/** The session messages of streams, lists, events and pending calls. All of them are Holdfast extensions. */
 import type { CommandMeta } from "./command-meta.ts";
 
 /** The type codes. `MessageType` includes them. */
@@ -10,8 +10,11 @@ export const ExtensionType = {
   ReadList: 0x0443,
   EmitEvent: 0x0444,
   RequestEvent: 0x0445,
+  CancelCalls: 0x0446,
+  EndCalls: 0x0447,
   ReadListCompletion: 0x8043,
   RequestEventCompletion: 0x8045,
+  EndCallsCompletion: 0x8047,
 } as const;
 
 /** Items for a stream. A limit of 0 leaves the stream's limit unchanged. */
@@ -101,7 +104,25 @@ export type RequestEventCommand = CommandMeta &
 
 export type ReceivedEvent = { readonly position: number; readonly id: string; readonly value: Uint8Array };
 
+/** Cancels pending calls without waiting for them. Requires `endsCalls` in Start. */
+export type CancelCallsCommand = CommandMeta & {
+  readonly type: typeof ExtensionType.CancelCalls;
+  /** The completion id of one call's result, or 0 for all calls without `isCleanup`. A completed call is ignored. */
+  readonly call: number;
+};
+
+/**
+ * Cancels all pending calls of a handler that has failed, including those that its cleanup left behind. Completes with void
+ * once the handler need not wait for any callee. Only undo steps and the output follow it. Requires `endsCalls` in Start.
+ */
+export type EndCallsCommand = CommandMeta & {
+  readonly type: typeof ExtensionType.EndCalls;
+  readonly completionId: number;
+};
+
 export type ExtensionCommand =
+  | CancelCallsCommand
+  | EndCallsCommand
   | WriteStreamCommand
   | AppendListCommand
   | ReadListCommand

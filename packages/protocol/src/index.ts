@@ -531,3 +531,11 @@ export { closestName } from "./closest-name.ts";
 export { finiteJson } from "./finite-json.ts";
 export { headersOption } from "./headers-option.ts";
 export { isFirstWarning, warnOfUnknownOptions, type OptionNames } from "./unknown-options.ts";
+export {
+  ABANDONED_STEP_KEY,
+  abandonedStepsOf,
+  CANCEL_REASON_KEY,
+  cancelReasonOf,
+  type CancellationRule,
+  type CancelReason,
+} from "./cancellation.ts";

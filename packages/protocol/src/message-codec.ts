@@ -124,6 +124,8 @@ export function completionTypeOf(commandType: number): CompletionType | undefine
       return MessageType.ReadListCompletion;
     case MessageType.RequestEvent:
       return MessageType.RequestEventCompletion;
+    case MessageType.EndCalls:
+      return MessageType.EndCallsCompletion;
     default:
       return undefined;
   }

@@ -8,6 +8,7 @@
  *
  * A command or notification is stored in the journal as its type code and its encoded body, byte for byte as it arrived.
  */
+import type { CancelReason } from "./cancellation.ts";
 import type { CommandMeta, Header } from "./command-meta.ts";
 import {
   ExtensionType,
@@ -162,6 +163,8 @@ export type StartMessage = FlowControl & {
   fence?: number;
   /** The engine records `ProposeSchemaNote`. Older engines do not. */
   takesSchemaNotes?: true;
+  /** The engine supports `CancelCalls` and `EndCalls`. Older engines do not. */
+  endsCalls?: true;
   /** The schemas that the handler had when the invocation was accepted. */
   acceptedBy?: SchemaFingerprints;
   /** The handler has schemas, and its code may have been replaced since the invocation was accepted. */
@@ -501,7 +504,8 @@ export type CompletionType =
   | typeof MessageType.GetInvocationOutputCompletion
   | typeof MessageType.RescheduleCompletion
   | typeof MessageType.ReadListCompletion
-  | typeof MessageType.RequestEventCompletion;
+  | typeof MessageType.RequestEventCompletion
+  | typeof MessageType.EndCallsCompletion;
 
 /** The result of the command with this `completionId`. A journal has at most one for each id. */
 export type CompletionNotification = {
@@ -524,6 +528,8 @@ export type SignalNotification = {
   readonly toNewest?: boolean;
   /** Holdfast extension, present with `SCHEMA_SIGNAL`. */
   readonly note?: SchemaNote;
+  /** Holdfast extension for `CANCEL_SIGNAL`. Absent means "request". */
+  readonly reason?: CancelReason;
 };
 
 export type Notification = CompletionNotification | SignalNotification;

@@ -3,6 +3,7 @@
  * 16 or 17.
  */
 
+import { parseCancelReason, type CancelReason } from "./cancellation.ts";
 import { readKeys } from "./command-decoder.ts";
 import { SIGNAL_RESULT, writeKeys } from "./command-encoder.ts";
 import {
@@ -21,6 +22,7 @@ import { ProtocolError } from "./protocol-error.ts";
 import { readResult, requireCompletionId, writeResult, type Mutable } from "./result-codec.ts";
 
 const NOTE_FIELD = 101;
+const REASON_FIELD = 102;
 
 export function writeNotification(writer: ProtobufWriter, notification: Notification): void {
   if (notification.type === MessageType.Signal) {
@@ -28,6 +30,7 @@ export function writeNotification(writer: ProtobufWriter, notification: Notifica
     if (notification.signalName !== undefined) writer.presentString(3, notification.signalName);
     if (notification.toNewest === true) writer.bool(100, true);
     if (notification.note !== undefined) writeNote(writer, notification.note);
+    if (notification.reason !== undefined) writer.string(REASON_FIELD, notification.reason);
   } else {
     writer.uint32(1, notification.completionId);
   }
@@ -53,6 +56,7 @@ export function isCompletionType(type: number): type is CompletionType {
     case MessageType.RescheduleCompletion:
     case MessageType.ReadListCompletion:
     case MessageType.RequestEventCompletion:
+    case MessageType.EndCallsCompletion:
       return true;
     default:
       return false;
@@ -87,6 +91,7 @@ function readSignal(reader: ProtobufReader): SignalNotification {
   let index: number | undefined;
   let signalName: string | undefined;
   let toNewest = false;
+  let reason: CancelReason | undefined;
   let note: SchemaNote | undefined;
   let result: SignalNotification["result"] | undefined;
   for (let field = reader.next(); field !== 0; field = reader.next()) {
@@ -98,6 +103,8 @@ function readSignal(reader: ProtobufReader): SignalNotification {
       index = undefined;
     } else if (field === 100) {
       toNewest = reader.bool();
+    } else if (field === REASON_FIELD) {
+      reason = parseCancelReason(reader.string());
     } else if (field === NOTE_FIELD) {
       note = readNote(reader);
     } else {
@@ -108,7 +115,7 @@ function readSignal(reader: ProtobufReader): SignalNotification {
   }
   if (result === undefined) throw resultMissing();
   if (index !== undefined)
-    return { type: MessageType.Signal, index, result, ...(note === undefined ? {} : { note }) };
+    return { type: MessageType.Signal, index, result, ...(note && { note }), ...(reason && { reason }) };
   if (signalName !== undefined)
     return { type: MessageType.Signal, signalName, result, ...(toNewest ? { toNewest } : {}) };
   throw new ProtocolError("field-missing", "The signal has neither an index nor a name");

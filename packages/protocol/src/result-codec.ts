@@ -21,6 +21,8 @@ const CANCELS_BEFORE_FIELD = 106;
 const WAITS_BEFORE_CANCEL_FIELD = 107;
 const POSITIONS_FIELD = 108;
 const UNDOES_FIELD = 109;
+const CANCELLATION_FIELD = 110;
+const CLEANUP_FIELD = 111;
 
 /** Field numbers of a result's variants in one message; 0 where the message has no such field. */
 export type ResultFields = { readonly void: number; readonly value: number; readonly failure: number };
@@ -106,6 +108,9 @@ export function writeMeta(writer: ProtobufWriter, meta: CommandMeta): void {
   if (meta.waitsBeforeCancel !== undefined) writer.uint32(WAITS_BEFORE_CANCEL_FIELD, meta.waitsBeforeCancel);
   if (meta.positions !== undefined) writePairs(writer, POSITIONS_FIELD, meta.positions);
   if (meta.undoes !== undefined) writer.uint32(UNDOES_FIELD, meta.undoes);
+  if (meta.cancellation !== undefined)
+    writer.uint32(CANCELLATION_FIELD, meta.cancellation === "once" ? 1 : 2);
+  if (meta.isCleanup === true) writer.bool(CLEANUP_FIELD, true);
 }
 
 /** Reads the field that `reader.next()` returned into `meta`, or skips it. An empty name is treated as absent. */
@@ -132,6 +137,12 @@ export function readMeta(reader: ProtobufReader, field: number, meta: Mutable<Co
       return;
     case NO_UNDO_FIELD:
       if (reader.bool()) meta.hasNoUndo = true;
+      return;
+    case CANCELLATION_FIELD:
+      meta.cancellation = reader.uint32() === 1 ? "once" : "strict";
+      return;
+    case CLEANUP_FIELD:
+      if (reader.bool()) meta.isCleanup = true;
       return;
     case UNDOES_FIELD:
       meta.undoes = reader.uint32();

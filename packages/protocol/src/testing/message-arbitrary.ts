@@ -73,6 +73,8 @@ const meta: fc.Arbitrary<CommandMeta> = fc.record(
     inputHash: uint32,
     isAlongside: fc.constant(true as const),
     afterResult: id,
+    cancellation: fc.constantFrom("once" as const, "strict" as const),
+    isCleanup: fc.constant(true as const),
     hasNoUndo: fc.constant(true as const),
     undoes: id,
     cancelsBefore: fc.nat(3),
@@ -146,6 +148,8 @@ export const commandArbitraries: Readonly<Record<string, fc.Arbitrary<Command>>>
     completionId: id,
   }),
   EmitEvent: command(MessageType.EmitEvent, { ...topic, id: text, value: bytes }),
+  CancelCalls: command(MessageType.CancelCalls, { call: time }),
+  EndCalls: command(MessageType.EndCalls, { completionId: id }),
   RequestEvent: command(MessageType.RequestEvent, {
     ...topic,
     after: time,
@@ -180,6 +184,7 @@ const notificationArbitraries: Readonly<Record<string, fc.Arbitrary<Message>>> =
   GetInvocationOutputCompletion: completion(MessageType.GetInvocationOutputCompletion),
   RescheduleCompletion: completion(MessageType.RescheduleCompletion),
   ReadListCompletion: completion(MessageType.ReadListCompletion),
+  EndCallsCompletion: completion(MessageType.EndCallsCompletion),
   RequestEventCompletion: completion(MessageType.RequestEventCompletion),
   Signal: fc
     .tuple(fc.record({ type: fc.constant(MessageType.Signal), result }, PLAIN), signal)

@@ -135,6 +135,9 @@ function perform(
       return emitCommand(state, command, takeId(), { invocation, record });
     case MessageType.RequestEvent:
       return requestEvent(state, invocation, command, record);
+    case MessageType.CancelCalls:
+    case MessageType.EndCalls:
+      throw new Unacceptable("protocol-violation", true);
     default:
       return accessState(state, invocation, command, record);
   }

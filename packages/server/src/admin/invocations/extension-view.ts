@@ -15,6 +15,9 @@ import { previewOf } from "../value-preview.ts";
 type Shown = { readonly name?: string; readonly detail: string; readonly value?: ValuePreview };
 
 export function describeExtension(command: ExtensionCommand): Shown {
+  if (command.type === MessageType.EndCalls) return { detail: "cancel the pending calls and wait for them" };
+  if (command.type === MessageType.CancelCalls)
+    return { detail: command.call === 0 ? "cancel the pending calls" : "cancel a call that lost a race" };
   const { key } = command;
   switch (command.type) {
     case MessageType.WriteStream:

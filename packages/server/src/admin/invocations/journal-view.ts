@@ -250,6 +250,8 @@ function describe(message: Command): Shown {
     case MessageType.ReadList:
     case MessageType.EmitEvent:
     case MessageType.RequestEvent:
+    case MessageType.CancelCalls:
+    case MessageType.EndCalls:
       return describeExtension(message);
     default:
       return describeMeeting(message);

@@ -1,0 +1,45 @@
+/** The recorded facts about stopped work. See docs/reference/stopping.md. */
+
+/** How a handler receives a cancellation: as one error, or as an error from every operation except cleanup. */
+export type CancellationRule = "once" | "strict";
+
+const CANCEL_REASONS = [
+  "request",
+  "timeout",
+  "caller",
+  "callee",
+  "callee-timeout",
+  "race",
+  "failure",
+] as const;
+
+/**
+ * Why work was cancelled.
+ *
+ * - `request`: an operator, a client, another handler, an event or a replacement cancelled the invocation.
+ * - `timeout`: the invocation's deadline passed.
+ * - `caller`: the caller failed, was cancelled, or cancelled the call.
+ * - `callee`, `callee-timeout`: only an awaited invocation was cancelled, or its deadline passed.
+ * - `race`: the step lost a `ctx.race`.
+ * - `failure`: another branch of the handler failed.
+ */
+export type CancelReason = (typeof CANCEL_REASONS)[number];
+
+/** The key of a failure's metadata that contains its `CancelReason`. */
+export const CANCEL_REASON_KEY = "holdfast.cancel-reason";
+/** The key of a failure's metadata that names a step without a result. It occurs once for each such step. */
+export const ABANDONED_STEP_KEY = "holdfast.abandoned-step";
+
+type WithMetadata = { readonly metadata?: ReadonlyArray<readonly [key: string, value: string]> };
+
+export function parseCancelReason(text: string | undefined): CancelReason | undefined {
+  return CANCEL_REASONS.find((reason) => reason === text);
+}
+
+export function cancelReasonOf({ metadata }: WithMetadata): CancelReason | undefined {
+  return parseCancelReason(metadata?.find(([key]) => key === CANCEL_REASON_KEY)?.[1]);
+}
+
+export function abandonedStepsOf({ metadata = [] }: WithMetadata): string[] {
+  return metadata.filter(([key]) => key === ABANDONED_STEP_KEY).map(([, name]) => name);
+}
