@@ -133,6 +133,9 @@ const SIXTH_EDITION = 6;
  */
 const SEVENTH_EDITION = 7;
 
+/** The eighth edition adds the rules for stopping work, which `docs/reference/stopping.md` specifies. */
+const EIGHTH_EDITION = 8;
+
 export function isSecondEdition({ edition = 1 }: Partial<FoldSettings>): boolean {
   return edition >= SECOND_EDITION;
 }
@@ -155,6 +158,10 @@ export function isSixthEdition({ edition = 1 }: Partial<FoldSettings>): boolean 
 
 export function isSeventhEdition({ edition = 1 }: Partial<FoldSettings>): boolean {
   return edition >= SEVENTH_EDITION;
+}
+
+export function isEighthEdition({ edition = 1 }: Partial<FoldSettings>): boolean {
+  return edition >= EIGHTH_EDITION;
 }
 
 /** Highest Restate protocol version of servers that predate the `restateVersionMax` setting. */
@@ -181,7 +188,7 @@ export const defaultFoldSettings: Required<FoldSettings> = {
   attemptsMax: 100_000,
   rejectionsMax: 10,
   restateVersionMax: 7,
-  edition: SEVENTH_EDITION,
+  edition: EIGHTH_EDITION,
 };
 
 /**

@@ -29,7 +29,7 @@ import { STORE_VERSION } from "./store/store-tables.ts";
 import { StoreCorruptError } from "./store/store.ts";
 
 /** Every format that was ever released. */
-const FORMATS = [3, 4, 5, 6, 7, 8];
+const FORMATS = [3, 4, 5, 6, 7, 8, 9];
 const SEGMENT_BYTES = 16 * 1024;
 
 // Do not change these handlers. Their commands are recorded in the fixtures.

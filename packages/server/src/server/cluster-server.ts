@@ -70,7 +70,7 @@ import { spanExporterOf } from "./tracing-settings.ts";
  * The highest record edition that this program supports. Increase it whenever an older program would derive different tables
  * from the same records.
  */
-export const EDITION = 4;
+export const EDITION = 5;
 /** How often a server records how far it has read the log. */
 const NOTE_MS = 1_000;
 /** How long a starting server waits to learn who the leader is. */

@@ -74,6 +74,8 @@ for (const fixture of [
   "7-busy",
   "8",
   "8-busy",
+  "9",
+  "9-busy",
 ]) {
   test(`a stopped directory of format ${fixture} is backed up and restored with its log`, async (t) => {
     const before = await inspectDataDirectory(directoryOf(t, fixture));
@@ -214,7 +216,7 @@ for (const [what, damage] of Object.entries({
     writeFileSync(join(directory, "checkpoint.db"), "x".repeat(8192)),
 }))
   test(`a directory that ${what} is not backed up`, async (t) => {
-    const directory = directoryOf(t, "8");
+    const directory = directoryOf(t, "9");
     await damage(directory);
     await assert.rejects(backUpStopped(directory, "1"), { name: "DirectoryDamagedError" });
   });

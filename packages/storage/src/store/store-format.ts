@@ -41,7 +41,7 @@ export const PRESENT_FORMAT: StoreFormat = {
 };
 
 /** Older formats whose tables match the current format. Upgrading such a store only changes its format number. */
-export const RENUMBERED_FORMATS: readonly StoreFormat[] = [5, 6, 7].map((version) => ({
+export const RENUMBERED_FORMATS: readonly StoreFormat[] = [5, 6, 7, 8].map((version) => ({
   ...PRESENT_FORMAT,
   version,
 }));

@@ -8,7 +8,7 @@ import type { StoreTable } from "./store.ts";
  * machine's edition. This number is the first thing that an older program checks in a data directory.
  * `docs/internals/decisions/checkpoint-store.md` describes each format.
  */
-export const STORE_VERSION = 8;
+export const STORE_VERSION = 9;
 
 /** The SQLite application ID that identifies a Holdfast store: "HFST". */
 export const APPLICATION_ID = 0x48465354;
