@@ -243,8 +243,8 @@ var cloud = func(ctx context.Context, action string, r Release, idempotencyKey s
 func endpoint() *server.Restate {
 	private := restate.WithIngressPrivate(true) // Otherwise, a caller could bypass the approval.
 	endpoint := server.NewRestate().
-		Bind(restate.Reflect(Deploy{}, restate.WithInactivityTimeout(time.Hour))).
-		Bind(restate.Reflect(Domain{}, private, restate.WithInactivityTimeout(time.Hour))).
+		Bind(restate.Reflect(Deploy{})).
+		Bind(restate.Reflect(Domain{}, private)).
 		Bind(restate.Reflect(Cleanup{}, private))
 	if key := os.Getenv("IDENTITY_KEY"); key != "" {
 		endpoint.WithIdentityV1(key)

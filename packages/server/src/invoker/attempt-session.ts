@@ -225,8 +225,13 @@ export class AttemptSession {
     if (this.#isOver) return "none";
     if (this.#suspendRequestedAt === undefined) {
       const silentMs = this.silentMs(now);
-      if (silentMs >= this.#timeouts.inactivityTimeoutMs) this.#suspendRequestedAt = now;
-      else if (silentMs < patienceMs || this.#isAskedForSlot) return "none";
+      const { inactivityTimeoutMs, abortTimeoutMs } = this.#timeouts;
+      const isInactive = silentMs >= inactivityTimeoutMs;
+      if (!isInactive && (silentMs < patienceMs || this.#isAskedForSlot)) return "none";
+      // The handler cannot suspend before its step ends, so postponing the request costs nothing.
+      if (this.#openSteps !== undefined && this.session?.mustStayOpen?.(this.#openSteps) === true)
+        return silentMs < inactivityTimeoutMs + abortTimeoutMs ? "none" : "abort";
+      if (isInactive) this.#suspendRequestedAt = now;
       this.#isAskedForSlot = true;
       return "request-suspend";
     }

@@ -104,6 +104,10 @@ export class LoadingSession implements Session {
     this.#inOrder((session) => session.suspendEarly?.(kind));
   }
 
+  mustStayOpen(openSteps: ReadonlySet<number>): boolean {
+    return this.#session?.mustStayOpen?.(openSteps) === true;
+  }
+
   get missesCancel(): boolean {
     return this.#session?.missesCancel === true;
   }

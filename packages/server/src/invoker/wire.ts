@@ -40,6 +40,11 @@ export interface Session {
    * Asks an idle handler to suspend before its inactivity timeout. Absent if the handler suspends at every wait anyway.
    */
   suspendEarly?(kind: EarlySuspension): void;
+  /**
+   * Returns true if the handler is waiting for one of these steps, and `requestSuspend` would prevent a cancel from reaching
+   * it. Absent if the transport can still deliver entries after that request.
+   */
+  mustStayOpen?(openSteps: ReadonlySet<number>): boolean;
   /** True if a cancel has arrived that cannot be delivered to this attempt. */
   readonly missesCancel?: boolean;
   /**

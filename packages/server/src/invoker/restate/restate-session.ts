@@ -31,6 +31,7 @@ import {
   writeRestateFrame,
   type RestateFrame,
 } from "./restate-frame.ts";
+import { StepActivity } from "./step-activity.ts";
 import { ToldNotifications } from "./told-notifications.ts";
 
 /** Small frames are combined up to this size. */
@@ -69,6 +70,7 @@ export class RestateSession implements Session, ExchangeListener {
   #isHalfClosed: boolean;
   #hasEnded = false;
   readonly #told: ToldNotifications;
+  readonly #steps: StepActivity;
   /** The completion ids of proposals that need a separate acknowledgement. */
   readonly #wantAck = new Set<number>();
   /** The latest report of what the handler is waiting for, still encoded. */
@@ -90,6 +92,7 @@ export class RestateSession implements Session, ExchangeListener {
     this.#listener = listener;
     this.#reader = new RestateFrameReader(options.messageBytesMax);
     this.#told = new ToldNotifications(options.protocolVersion);
+    this.#steps = new StepActivity(options.protocolVersion, journal);
     this.#queue = [
       { type: MessageType.Start, body: encodeRestateStart(start, options.protocolVersion) },
       ...journal,
@@ -103,6 +106,7 @@ export class RestateSession implements Session, ExchangeListener {
   deliver(entry: JournalEntry): void {
     if (this.#isHalfClosed && isCancel(entry)) this.missesCancel = true;
     if (this.#isHalfClosed || this.#isOver) return;
+    this.#steps.sent(entry);
     this.#queue.push(entry);
     this.#schedulePump();
   }
@@ -117,6 +121,7 @@ export class RestateSession implements Session, ExchangeListener {
       return;
     }
     if (this.#isHalfClosed || this.#isOver) return;
+    this.#steps.sent(entry);
     this.#told.noteCompletion(completionId);
     const ack = { type: MessageType.RunAck, completionId } as const;
     this.#queue.push({ type: ack.type, body: encodeMessage(ack) });
@@ -127,6 +132,10 @@ export class RestateSession implements Session, ExchangeListener {
     if (this.#isHalfClosed || this.#isOver) return;
     this.#isHalfClosed = true;
     this.#schedulePump();
+  }
+
+  mustStayOpen(openSteps: ReadonlySet<number>): boolean {
+    return !this.#isHalfClosed && this.#steps.awaitsAny(openSteps);
   }
 
   /** Restate's SDKs have their own combinators, so they suspend only on operations that the handler still needs. */
@@ -241,6 +250,7 @@ export class RestateSession implements Session, ExchangeListener {
     if (isAdvisory(frame, protocolVersion)) {
       // These messages can be very frequent, so they are decoded only on request.
       this.#awaitingOn = frame.body.slice();
+      this.#steps.reported(this.#awaitingOn);
       return;
     }
     let { message, body } = readIncoming(frame, protocolVersion);
@@ -250,6 +260,7 @@ export class RestateSession implements Session, ExchangeListener {
     } else if (message.type === MessageType.ProposeRunCompletion && frame.flags === WANTS_ACK) {
       this.#wantAck.add(message.completionId);
     }
+    this.#steps.received(message.type);
     const bytes = MESSAGE_BYTES + body.length;
     this.#unconsumed += bytes;
     if (endsAttempt(message)) this.#drain();
