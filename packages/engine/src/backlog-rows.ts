@@ -24,6 +24,8 @@ export type BacklogQueue = {
   readonly shard: number;
   /** True if the invocations were not pinned before they were queued, so they can still start on a newer deployment. */
   readonly isNew: boolean;
+  /** Set if the invocations have had attempts, but can still start on a newer deployment. See `rules/unreached.ts`. */
+  readonly isUnreached?: true;
   /** True if the invocations hold concurrency slots. */
   readonly hasSlots: boolean;
   head: number;

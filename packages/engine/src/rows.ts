@@ -158,6 +158,10 @@ export type InvocationExtras = CallExtras & {
   readonly backlog?: BacklogPosition;
   /** Set while a new call that has left the backlog is in a limit queue. See `placeUnder`. */
   readonly isReturned?: true;
+  /** The number of initial attempts that did not reach a handler. See `rules/unreached.ts`. */
+  readonly unreachedAttempts?: number;
+  /** Set if a request chose the deployment before any attempt reached a handler. */
+  readonly hasRequestedDeployment?: true;
   /** The number of the release that counts the invocation as stalled. See `rules/release-outcomes.ts`. */
   readonly stalledOn?: number;
   /** The time of the last cancel signal. Absent after completion, and for signals from before the seventh edition. */

@@ -5,9 +5,11 @@ import type { Outcome } from "../effect.ts";
 import { isSeventhEdition } from "../limits.ts";
 import type { AttemptLostRecord } from "../record.ts";
 import { failAttempt } from "../rules/attempt-end.ts";
-import { DEPLOYMENT_BUSY, DEPLOYMENT_UNAVAILABLE, noteRejection } from "../rules/breaker.ts";
+import { DEPLOYMENT_BUSY, DEPLOYMENT_UNAVAILABLE, noteRejection, SESSION_CLOSED } from "../rules/breaker.ts";
+import { cancelCallTree } from "../rules/cancel-tree.ts";
 import type { Fold } from "../rules/fold.ts";
 import { attemptIsOver } from "../rules/refusals.ts";
+import { countUnreached, isUnreached } from "../rules/unreached.ts";
 
 export function loseAttempt(fold: Fold, record: AttemptLostRecord): Outcome {
   const known = fold.tables.invocations.get(record.id);
@@ -15,10 +17,16 @@ export function loseAttempt(fold: Fold, record: AttemptLostRecord): Outcome {
     return attemptIsOver(record.id, record.attempt);
   }
   const row = fold.tables.invocations.edit(record.id);
-  const isBusy = record.code === DEPLOYMENT_BUSY;
+  const isBusy = record.code === DEPLOYMENT_BUSY || record.code === SESSION_CLOSED;
   const code = isBusy ? DEPLOYMENT_UNAVAILABLE : record.code;
   const isRejected = code === DEPLOYMENT_UNAVAILABLE && isSeventhEdition(fold.tables.settings);
   const isThrottled = isRejected && noteRejection(fold, row, record.message, isBusy);
+  if (isRejected && record.code !== SESSION_CLOSED) countUnreached(fold, row);
+  if (isUnreached(row) && row.cancelledInAttempt > 0) {
+    // The cancellation arrived while the attempt was connecting.
+    cancelCallTree(fold, row.id, "");
+    return { ok: true };
+  }
   failAttempt(fold, row, {
     code,
     isThrottled,

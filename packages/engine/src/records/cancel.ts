@@ -2,6 +2,7 @@
 import type { Outcome } from "../effect.ts";
 import { cancelCallTree } from "../rules/cancel-tree.ts";
 import type { Fold } from "../rules/fold.ts";
+import { isUnreached } from "../rules/unreached.ts";
 import type { Tables } from "../tables/tables.ts";
 import { previewKill } from "./kill.ts";
 
@@ -15,6 +16,7 @@ export function cancelInvocation(fold: Fold, id: string, by = ""): Outcome {
 
 export function previewCancel(tables: Tables, id: string): Outcome {
   const outcome = previewKill(tables, id);
-  const hasBegun = tables.invocations.get(id)?.attempt !== 0;
+  const row = tables.invocations.get(id);
+  const hasBegun = row === undefined || !isUnreached(row);
   return outcome.ok && hasBegun ? { ok: true, detail: { pending: true } } : outcome;
 }

@@ -13,6 +13,7 @@ import type { Fold } from "../rules/fold.ts";
 import { releaseSlot } from "../rules/limit-turns.ts";
 import { startAttempt } from "../rules/next-attempt.ts";
 import { hasCompleted, notFound } from "../rules/refusals.ts";
+import { keepRequestedDeployment } from "../rules/unreached.ts";
 import type { Tables } from "../tables/tables.ts";
 import { resumeInvocation } from "./resume.ts";
 
@@ -26,6 +27,7 @@ export function moveInvocation(fold: Fold, record: MoveRecord): Outcome {
   const changesQueue = isInBacklog(row);
   if (changesQueue) releaseSlot(fold, row);
   pin(fold, row, deployment);
+  keepRequestedDeployment(fold, row);
   if (changesQueue) startAttempt(fold, row);
   return outcome;
 }

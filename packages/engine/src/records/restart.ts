@@ -30,6 +30,7 @@ import { refuseUnseeded, refuseVersion } from "../rules/restate.ts";
 import { newestSchemaStamp } from "../rules/schema-stamp.ts";
 import { newInvocation } from "../rules/submit.ts";
 import { pickTags } from "../rules/tags.ts";
+import { keepRequestedDeployment } from "../rules/unreached.ts";
 import { finish, ROW_COST, type Work } from "../rules/work.ts";
 import type { Tables } from "../tables/tables.ts";
 import { keepsOnlyInput, keptJournal, type Kept } from "./restart-journal.ts";
@@ -80,7 +81,10 @@ export function createRestart(
   if (isPartial)
     setExtras(row, { partial: (record.input ?? record.result) === undefined ? "copy" : "edited" });
   appendKept(fold, row, entries);
-  if (record.deployment !== undefined) pin(fold, row, record.deployment);
+  if (record.deployment !== undefined) {
+    pin(fold, row, record.deployment);
+    keepRequestedDeployment(fold, row);
+  }
   row.modifiedAt = fold.at;
   for (const command of kept.unanswered.values()) waitAgain(fold, row, command);
   // Restarting a cancelled delayed send keeps its original start time.

@@ -12,6 +12,7 @@ import type { Fold } from "../rules/fold.ts";
 import { releaseSlot } from "../rules/limit-turns.ts";
 import { startAttempt } from "../rules/next-attempt.ts";
 import { notFound, hasCompleted, notStarted } from "../rules/refusals.ts";
+import { keepRequestedDeployment } from "../rules/unreached.ts";
 import type { Tables } from "../tables/tables.ts";
 
 /** Starts an attempt now, for a paused, suspended or backing-off invocation. */
@@ -27,6 +28,7 @@ export function resumeInvocation(fold: Fold, record: ActionRecords["resume"]): O
     if (isInBacklog(row)) releaseSlot(fold, row);
     pin(fold, row, deployment);
   }
+  if (deployment !== undefined) keepRequestedDeployment(fold, row);
   const message = deployment === undefined ? "Resumed" : `Resumed on ${deployment}`;
   addEvent(row, newEvent(fold, row, "resumed", "resumed", message));
   if (isInBacklog(row)) {

@@ -23,7 +23,8 @@ type Step = "reroute" | "release-slots" | "skip" | "start";
 
 /** Returns what can be done for the head of a queue now. */
 export function nextStepOf(tables: Tables, queue: Readonly<BacklogQueue>): Step | undefined {
-  if (queue.isNew && (tables.service(queue.service)?.deployment ?? "") !== queue.deployment) return "reroute";
+  const canMove = queue.isNew || queue.isUnreached === true;
+  if (canMove && (tables.service(queue.service)?.deployment ?? "") !== queue.deployment) return "reroute";
   const throttle = throttleOf(tables, queue.deployment);
   if (throttle?.isDown !== true)
     return throttle?.credit !== 0 && freeCapacity(tables) > 0 ? "start" : undefined;
@@ -78,7 +79,7 @@ export function probeDeployment(fold: Fold, deployment: string): void {
   if (throttle?.isDown !== true) return;
   for (let probes = throttle.credit; probes > 0 && spend(fold); probes--) {
     const queues = tables.backlog.queues.filter((each) => each.deployment === deployment);
-    // Prefer an invocation that is already pinned, because an attempt pins a new one permanently.
+    // Prefer an invocation that has had an attempt, because an attempt can pin a new one permanently.
     const queue = queues.find(({ isNew }) => wasRejected && !isNew) ?? queues[0];
     if (queue === undefined) return;
     takeStep(fold, queue, "start");

@@ -266,13 +266,14 @@ describe("an unreachable deployment", () => {
 
   it("loses the calls that have not started to a new deployment", () => {
     const site = unreachable();
-    const ids = site.send(10);
+    const probes = [...site.tables.invocations.all()].map(([id]) => id);
+    const ids = [...probes, ...site.send(10)];
     site.register(MAIL, { id: "mail-2" });
     site.advance(0);
     assert.deepEqual(new Set(site.running()), new Set(ids));
     assert.deepEqual(
       ["mail-1", "mail-2"].map((id) => site.tables.deployments.get(id)?.live),
-      [1, 10],
+      [0, 11],
     );
   });
 

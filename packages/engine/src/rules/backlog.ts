@@ -22,6 +22,7 @@ import { newEvent } from "./events.ts";
 import { enterStatus, setExtras, type Fold } from "./fold.ts";
 import { noPlaces, promiseStart, slotsOf } from "./limit-buckets.ts";
 import { clearExpiry } from "./timers.ts";
+import { deploymentToFollow } from "./unreached.ts";
 
 /**
  * The scopes of a handler share this many queues, so that one tenant's backlog delays few other tenants while the number of
@@ -115,15 +116,26 @@ function editQueueFor(tables: Tables, row: Readonly<Invocation>, isNew: boolean)
   const { deployment = "", hasSlot: hasSlots } = row;
   const { service, handler, scope } = row.target;
   const shard = scope === undefined ? 0 : 1 + (hashText(scope) % SCOPE_SHARDS);
+  const isUnreached = !isNew && deploymentToFollow(tables, row) !== undefined;
   let id = 0;
   for (const queue of queues) {
     const isOfHandler =
       queue.handler === handler && queue.service === service && queue.deployment === deployment;
-    if (isOfHandler && queue.shard === shard && queue.isNew === isNew && queue.hasSlots === hasSlots)
-      return queue;
+    const isOfKind = queue.isNew === isNew && (queue.isUnreached === true) === isUnreached;
+    if (isOfHandler && queue.shard === shard && isOfKind && queue.hasSlots === hasSlots) return queue;
     id = Math.max(id, queue.id + 1);
   }
-  const queue = { id, deployment, service, handler, shard, isNew, hasSlots, ...noPlaces() };
+  const queue = {
+    id,
+    deployment,
+    service,
+    handler,
+    shard,
+    isNew,
+    ...(isUnreached ? { isUnreached } : {}),
+    hasSlots,
+    ...noPlaces(),
+  };
   queues.push(queue);
   return queue;
 }

@@ -20,6 +20,8 @@ export const DEPLOYMENT_UNAVAILABLE = "deployment-unavailable";
  * appears only in the log.
  */
 export const DEPLOYMENT_BUSY = "deployment-busy";
+/** Like `DEPLOYMENT_BUSY`, but the deployment may have started the handler before it closed the session. */
+export const SESSION_CLOSED = "session-closed";
 
 /** The interval doubles up to the maximum while the deployment accepts nothing. Stored logs depend on these values. */
 const INTERVAL_MS_MIN = 100;

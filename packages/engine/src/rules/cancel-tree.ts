@@ -13,6 +13,7 @@ import { startAttempt } from "./next-attempt.ts";
 import { cancelsCallees, usesRestateSdk } from "./restate.ts";
 import { cancelRepeatedMessage, cancelRequestedMessage } from "./stored-messages.ts";
 import { deferTasks, pushTasks, type TaskStack } from "./tasks.ts";
+import { isUnreached } from "./unreached.ts";
 
 const CANCELLED: Failure = { code: 409, message: "cancelled" };
 
@@ -48,7 +49,7 @@ export function cancelCallee(fold: Fold, stack: TaskStack, id: string, by: strin
  * never include the calls of the handler's cleanup.
  */
 function cancel(fold: Fold, row: Invocation, by: string, isRoot: boolean): string[] {
-  if (row.attempt === 0) {
+  if (isUnreached(row)) {
     // A restart can have callees before its first attempt.
     const callees = isSeventhEdition(fold.tables.settings) ? calleesOf(fold.tables, row) : [];
     completeInvocation(fold, row, { kind: "failure", failure: CANCELLED });

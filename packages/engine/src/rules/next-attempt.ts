@@ -7,6 +7,7 @@ import { enterStatus, type Fold } from "./fold.ts";
 import { isOverdue, passLimits } from "./limit-turns.ts";
 import { closeExecutions } from "./streams.ts";
 import { clearTimer } from "./timers.ts";
+import { followReplacement } from "./unreached.ts";
 
 /**
  * Starts the next attempt, or queues the invocation if a limit has been reached. The invocation already holds its lock, if
@@ -23,6 +24,7 @@ export function startAttempt(fold: Fold, row: Invocation): void {
   row.awaiting = undefined;
   row.nextRetryAt = 0;
   row.modifiedAt = fold.at;
+  followReplacement(fold, row);
   const { scope, service } = row.target;
   // An overdue invocation waits for its expiry timer, outside of any queue.
   // A restart whose journal is being copied waits for its last slice in the same way.

@@ -32,7 +32,8 @@ export function restateVersionOf({ tables }: Fold, row: Invocation): number {
   const { restateVersionMax: newest } = tables.settings as Partial<FoldSettings>;
   if (row.restateVersion > 0 || newest === undefined) return row.restateVersion;
   // Attempts made before versions were pinned used the newest version available at the time.
-  const known = row.attempt > 1 ? Math.min(newest, RESTATE_VERSION_FIRST_MAX) : newest;
+  const hasRun = row.attempt > 1 + (row.extras?.unreachedAttempts ?? 0);
+  const known = hasRun ? Math.min(newest, RESTATE_VERSION_FIRST_MAX) : newest;
   return Math.min(restate.maxProtocolVersion, known);
 }
 

@@ -1,5 +1,5 @@
 /** Classifies attempts that ended without a final message from their handler. */
-import { DEPLOYMENT_BUSY, DEPLOYMENT_UNAVAILABLE, type Invocation } from "@holdfast/engine";
+import { DEPLOYMENT_BUSY, DEPLOYMENT_UNAVAILABLE, SESSION_CLOSED, type Invocation } from "@holdfast/engine";
 
 import type { SessionListener, Wire } from "./wire.ts";
 
@@ -23,7 +23,8 @@ export function sessionLoss(
   [code, message, reached, next]: Parameters<SessionListener["onLost"]>,
 ): Loss {
   const isHopeless = next === undefined && code !== "connection-lost";
-  const rejection = wire.isReachable ? DEPLOYMENT_BUSY : DEPLOYMENT_UNAVAILABLE;
+  const unreached = wire.isReachable ? DEPLOYMENT_BUSY : DEPLOYMENT_UNAVAILABLE;
+  const rejection = next?.mayHaveStarted === true ? SESSION_CLOSED : unreached;
   return {
     code: reached || code !== "connection-lost" ? code : rejection,
     message,
@@ -45,7 +46,7 @@ export function timeoutLoss(step: string | undefined, abortTimeoutMs: number): L
 
 /** Returns the error code that operators see. */
 export function publicCodeOf({ code }: Loss): string {
-  return code === DEPLOYMENT_BUSY ? DEPLOYMENT_UNAVAILABLE : code;
+  return code === DEPLOYMENT_BUSY || code === SESSION_CLOSED ? DEPLOYMENT_UNAVAILABLE : code;
 }
 
 /** Returns true if the invocation was not executing anything and therefore cannot have caused the connection loss. */

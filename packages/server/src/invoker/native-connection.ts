@@ -306,11 +306,16 @@ export class NativeConnection {
     switch (frame.type) {
       case FrameType.CloseSession:
         // If the peer closes a session without having sent a message, the peer rejected the session because it has too many
-        // attempts or is shutting down.
+        // attempts or is shutting down. A shutdown also closes sessions whose handlers have started.
         if (session.mayBeAtWork) this.#options.onBrokenOff(session.invocationId);
         this.#end(session);
         if (!session.hasAnswered && this.sessionCount > 0) this.#estimatedSessionsMax = this.sessionCount;
-        session.listener.onLost("connection-lost", this.#reason(frame.body), session.hasAnswered);
+        session.listener.onLost(
+          "connection-lost",
+          this.#reason(frame.body),
+          session.hasAnswered,
+          session.hasAnswered ? undefined : { isCounted: false, mayHaveStarted: true },
+        );
         return;
       case FrameType.Credit:
         this.#granted(session, frame.body);

@@ -27,6 +27,8 @@ export type NextTry = {
   readonly isCounted: boolean;
   /** Overrides the retry policy's delay. */
   readonly delayMs?: number;
+  /** True if the attempt is retried like one that was rejected, although its handler may have started. */
+  readonly mayHaveStarted?: true;
 };
 
 /** The SDK's side of a session, as the engine uses it. No method throws or calls the listener synchronously. */

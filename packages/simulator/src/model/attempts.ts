@@ -15,6 +15,7 @@ import {
   CANCEL_SIGNAL,
   decodeMessage,
   ErrorBehavior,
+  isCommandType,
   MessageType,
   ProtocolError,
   type AwaitingSet,
@@ -31,7 +32,7 @@ import { applyCommand, type RecordFacts } from "./commands.ts";
 import { killEarly } from "./deferred-stops.ts";
 import { hasOpenStep, isOverfull } from "./journal-limits.ts";
 import { entryOf, hasSignal, isCompleted, openOf, signalsNamed } from "./journal.ts";
-import { abort, complete, startAttempt, stopRunning, tellHeldCancel } from "./lifecycle.ts";
+import { abort, cancel, complete, startAttempt, stopRunning, tellHeldCancel } from "./lifecycle.ts";
 import { Refused, Unacceptable, violation, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { failAttempt, madeProgress } from "./retry.ts";
 import { noteSchema } from "./schemas.ts";
@@ -231,7 +232,13 @@ function failed(state: ModelState, invocation: ModelInvocation, message: ErrorMe
 export function attemptLost(state: ModelState, record: AttemptLost): void {
   const invocation = runningAttempt(state, record.id, record.attempt);
   const { message, retryDelayMs } = record;
-  const code = record.code === "deployment-busy" ? "deployment-unavailable" : record.code;
+  const isUnreached = record.code === "deployment-busy" || record.code === "deployment-unavailable";
+  const code = isUnreached || record.code === "session-closed" ? "deployment-unavailable" : record.code;
+  if (isUnreached && !invocation.journal.slice(1).some((entry) => isCommandType(entry.message.type))) {
+    invocation.unreachedAttempts = (invocation.unreachedAttempts ?? 0) + 1;
+    if (invocation.unreachedAttempts === invocation.attempt && invocation.cancel !== "none")
+      return cancel(state, invocation);
+  }
   const as = record.pause ? "pause" : record.counted ? "counted" : "lost";
   const delayMs = retryDelayMs < 0 ? undefined : retryDelayMs;
   failAttempt(state, invocation, {

@@ -29,7 +29,14 @@ import { isOverdue, joinQueue, leaveQueue, nextToStart } from "./limit-turns.ts"
 import { remoteOwnerOf, send } from "./links.ts";
 import { latest, memberOf, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { endRun } from "./schedule-state.ts";
-import { durationFor, hasLazyState, usesRestateSdk, restateVersionFor, serviceOf } from "./services.ts";
+import {
+  durationFor,
+  followReplacement,
+  hasLazyState,
+  usesRestateSdk,
+  restateVersionFor,
+  serviceOf,
+} from "./services.ts";
 import { closeExecutions, endStreams } from "./streams.ts";
 import { defer, leavesOf, pendingStop, push, runLater, stopsOf, withdraw, type Stack } from "./tasks.ts";
 import { failure, messageText, resultText, textOf } from "./texts.ts";
@@ -57,6 +64,7 @@ export function start(state: ModelState, invocation: ModelInvocation): void {
 export function startAttempt(state: ModelState, invocation: ModelInvocation): void {
   closeExecutions(state, invocation, "withdrawn");
   stopWaiting(state, invocation);
+  followReplacement(state, invocation);
   if (isOverdue(state, invocation)) {
     invocation.status = "ready";
     return;
@@ -381,7 +389,7 @@ export function cancelOnly(
   by: string,
   isRoot: boolean,
 ): string[] {
-  if (invocation.attempt === 0) {
+  if (invocation.attempt === (invocation.unreachedAttempts ?? 0)) {
     const awaited = callees(invocation);
     complete(state, invocation, failure(409, "cancelled"));
     return awaited;

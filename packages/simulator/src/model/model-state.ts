@@ -86,6 +86,10 @@ export type ModelInvocation = {
    */
   retryCount: number;
   lostAttempts: number;
+  /** The number of attempts that are known not to have reached a handler. */
+  unreachedAttempts?: number;
+  /** True if a request chose the deployment. */
+  hasRequestedDeployment?: boolean;
   /** True while the invocation is in a backoff short enough to keep its concurrency slot. */
   isRetriedSoon: boolean;
   /** The number of counted failures since the last command or suspension. */

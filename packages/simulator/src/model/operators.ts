@@ -69,6 +69,7 @@ function resume(state: ModelState, { id, deployment }: RecordOf<"resume">) {
     const next = deploymentServing(state, deployment, invocation.target);
     requireVersion(state, next, invocation.restateVersion);
     invocation.deployment = next;
+    invocation.hasRequestedDeployment = true;
   }
   invocation.retryCount = 0;
   invocation.failuresSinceCommand = 0;
@@ -97,6 +98,7 @@ export function move(
     return resume(state, { kind: "resume", id, deployment });
   if (invocation.deployment === next) return { unchanged: true };
   invocation.deployment = next;
+  invocation.hasRequestedDeployment = true;
   return undefined;
 }
 
@@ -162,6 +164,7 @@ function restart(state: ModelState, record: RecordOf<"restart">) {
     startAt: old.attempt === 0 ? old.dueAt : 0,
     journal: entries.map((entry) => ({ ...entry, attempt: 0 })),
     prepare: (invocation) => {
+      invocation.hasRequestedDeployment = deployment !== undefined;
       for (const [completionId, command] of unanswered) askAgain(state, invocation, completionId, command);
     },
     deployment,

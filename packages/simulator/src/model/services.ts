@@ -78,7 +78,7 @@ export function isStrict(state: ModelState, { service }: { readonly service: str
  */
 export function restateVersionFor(
   state: ModelState,
-  { deployment, restateVersion, attempt }: ModelInvocation,
+  { deployment, restateVersion, attempt, unreachedAttempts = 0 }: ModelInvocation,
 ): number {
   const known = state.deployments.get(deployment ?? "");
   if (known === undefined) return restateVersion;
@@ -87,7 +87,7 @@ export function restateVersionFor(
   const { restateVersionMax: newest } = state.settings as Partial<typeof state.settings>;
   if (restateVersion !== 0 || newest === undefined) return restateVersion;
   // If earlier attempts recorded no version, they ran on a server that supported at most version 6.
-  return Math.min(endpoint.maxProtocolVersion, newest, attempt > 0 ? 6 : newest);
+  return Math.min(endpoint.maxProtocolVersion, newest, attempt > unreachedAttempts ? 6 : newest);
 }
 
 /** Rejects a deployment that does not support the Restate protocol version in which a journal was recorded. */
@@ -96,6 +96,17 @@ export function requireVersion(state: ModelState, deployment: string | undefined
   if (endpoint === undefined || version === 0) return;
   if (version < endpoint.minProtocolVersion || version > endpoint.maxProtocolVersion)
     throw new Refused("protocol-version-mismatch");
+}
+
+/** Assigns a call whose attempts never reached a handler to the current deployment, if that has the handler. */
+export function followReplacement(state: ModelState, invocation: ModelInvocation): void {
+  const { attempt, unreachedAttempts, hasRequestedDeployment, target } = invocation;
+  if (attempt !== unreachedAttempts || hasRequestedDeployment === true) return;
+  const current = serviceOf(state, target.service);
+  if (current === undefined || current.deployment === invocation.deployment) return;
+  if (handlerOf(current.manifest, target.handler) === undefined) return;
+  invocation.deployment = current.deployment;
+  invocation.restateVersion = 0;
 }
 
 export function deploymentServing(state: ModelState, id: string, target: ModelInvocation["target"]): string {

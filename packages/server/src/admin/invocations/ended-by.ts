@@ -1,6 +1,6 @@
 /** Distinguishes cancelled and killed invocations from failed ones. All of them have the result "failure". */
 
-import { endedByRequest, type Invocation, type Tables } from "@holdfast/engine";
+import { endedByRequest, isUnreached, type Invocation, type Tables } from "@holdfast/engine";
 import { KILLED, type InvocationSummary, type JournalEntryInfo } from "@holdfast/protocol";
 
 /** The status of a cancellation and of a kill. A cancelled handler that ends with another status has failed on its own. */
@@ -12,9 +12,7 @@ export function endedBy(row: Readonly<Invocation>): Pick<InvocationSummary, "end
   const { message, metadata = [] } = row.result.failure;
   if (message === KILLED && metadata.length === 0) return { endedBy: "kill" };
   // A handler that ran without receiving a cancellation has thrown an error of its own, or that of a callee.
-  return row.cancelledInAttempt > 0 || (row.attempt === 0 && endedByRequest(row))
-    ? { endedBy: "cancel" }
-    : {};
+  return row.cancelledInAttempt > 0 || (isUnreached(row) && endedByRequest(row)) ? { endedBy: "cancel" } : {};
 }
 
 /** Marks the calls whose callees were cancelled or killed. `journal` must start at the first entry. */

@@ -1,0 +1,44 @@
+/**
+ * Rules for an invocation whose attempts all failed before they reached a handler. None of its code has run, so it can start
+ * on another deployment, and it has nothing to clean up. One attempt with any other ending, including an engine crash, ends
+ * this state permanently.
+ */
+import { isEighthEdition } from "../limits.ts";
+import type { Invocation } from "../rows.ts";
+import type { Tables } from "../tables/tables.ts";
+import { pin } from "./attempt-start.ts";
+import { refuseDeployment } from "./deployments.ts";
+import { setExtras, type Fold } from "./fold.ts";
+
+/** Returns true if no attempt can have reached a handler. That includes an invocation without attempts. */
+export function isUnreached({ attempt, extras }: Readonly<Invocation>): boolean {
+  return attempt === (extras?.unreachedAttempts ?? 0);
+}
+
+/** Records that the current attempt did not reach a handler. A restart that kept commands continues work that has run. */
+export function countUnreached({ tables }: Fold, row: Invocation): void {
+  const isConsecutive = row.attempt === (row.extras?.unreachedAttempts ?? 0) + 1;
+  if (isConsecutive && row.commandCount === 1 && isEighthEdition(tables.settings))
+    setExtras(row, { unreachedAttempts: row.attempt });
+}
+
+/** Call this when a request names the invocation's deployment. The invocation then stays there. */
+export function keepRequestedDeployment({ tables }: Fold, row: Invocation): void {
+  if (isUnreached(row) && isEighthEdition(tables.settings)) setExtras(row, { hasRequestedDeployment: true });
+}
+
+/** Returns the service's current deployment if an invocation that has had attempts is still free to start there. */
+export function deploymentToFollow(tables: Tables, row: Readonly<Invocation>): string | undefined {
+  const { attempt, extras, target } = row;
+  if (extras?.unreachedAttempts !== attempt || extras.hasRequestedDeployment === true) return undefined;
+  const current = tables.service(target.service)?.deployment ?? "";
+  return refuseDeployment(tables, current, { target, restateVersion: 0 }) === undefined ? current : undefined;
+}
+
+/** Call this before an attempt, while the invocation is not in the backlog. */
+export function followReplacement(fold: Fold, row: Invocation): void {
+  const current = deploymentToFollow(fold.tables, row);
+  if (current === undefined || current === row.deployment) return;
+  pin(fold, row, current);
+  row.restateVersion = 0;
+}
