@@ -7,6 +7,8 @@ import {
   HoldfastError,
   type ErrorSource,
   type ProblemJson,
+  type CancelReason,
+  type StopDetails,
 } from "@holdfast/protocol";
 
 import type { ValueFormat } from "./value-format.ts";
@@ -63,6 +65,10 @@ export class InvocationFailedError extends HoldfastClientError {
   readonly errorName: string;
   /** The `data` of the handler's error. */
   readonly data: unknown;
+  /** Why the invocation was cancelled, if it was. */
+  readonly cancelReason: CancelReason | undefined;
+  /** The steps that were still running when the invocation failed. */
+  readonly abandonedSteps: readonly string[];
   /** Additional key-value strings attached to the error. */
   readonly metadata: Readonly<Record<string, string>>;
 
@@ -75,6 +81,9 @@ export class InvocationFailedError extends HoldfastClientError {
     this.errorName = typeof name === "string" ? name : "TerminalError";
     this.data = data === undefined ? undefined : revive(data);
     this.metadata = details.metadata ?? {};
+    const { cancelReason, abandonedSteps = [] } = this.details as StopDetails;
+    this.cancelReason = cancelReason;
+    this.abandonedSteps = abandonedSteps;
   }
 }
 

@@ -19,6 +19,7 @@ import type {
   RetryPolicy,
   TagPath,
   Tags,
+  HandlerManifest,
 } from "@holdfast/protocol";
 
 import type { BacklogPosition } from "./backlog-rows.ts";
@@ -76,9 +77,17 @@ export type Waiter = {
 };
 
 export type InvocationSource = {
-  readonly kind: "ingress" | "invocation" | "restart" | "schedule" | "outbox" | "subscription" | "event";
+  readonly kind:
+    | "ingress"
+    | "invocation"
+    | "restart"
+    | "schedule"
+    | "outbox"
+    | "subscription"
+    | "event"
+    | "failure";
   /**
-   * The id of the calling invocation, the restarted invocation, the schedule or the outbox row. For the ingress, the
+   * The id of the calling invocation, the restarted or failed one, the schedule or the outbox row. For the ingress, the
    * principal, or "" without authentication. For a Kafka subscription, "SUBSCRIPTION/TOPIC/PARTITION/OFFSET".
    * For an event, its name and its ID, separated by a space.
    */
@@ -151,6 +160,8 @@ export type InvocationExtras = CallExtras & {
   readonly tags?: Tags;
   /** The key of the timer that expires the invocation if it has not started in time. */
   readonly expiry?: string;
+  /** The id of the invocation that `onFailure` started. */
+  readonly failureHandler?: string;
   /** The key of the handler's bucket. Set while the invocation is holding or waiting for a slot in that bucket. */
   readonly handlerBucket?: string;
   readonly claim?: Claim;
@@ -517,6 +528,8 @@ export type HandlerSettings = HandlerDurations &
     readonly retryPolicy: RetryPolicy;
     /** True if the abort timeout was not set explicitly. In that case a running step may exceed it. */
     readonly isAbortDefault: boolean;
+    /** The manifest of the handler, for the options that have no default. */
+    readonly manifest?: HandlerManifest | undefined;
   };
 
 export type { AwaitingSet, EndpointManifest, Failure, InvocationStatus };

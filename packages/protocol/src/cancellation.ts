@@ -43,3 +43,16 @@ export function cancelReasonOf({ metadata }: WithMetadata): CancelReason | undef
 export function abandonedStepsOf({ metadata = [] }: WithMetadata): string[] {
   return metadata.filter(([key]) => key === ABANDONED_STEP_KEY).map(([, name]) => name);
 }
+
+/** The fields with which APIs describe stopped work. Each is absent if it does not apply. */
+export type StopDetails = {
+  readonly cancelReason?: CancelReason;
+  /** The steps that were still running when the invocation failed. They may have had an effect. */
+  readonly abandonedSteps?: readonly string[];
+};
+
+export function stopDetailsOf(failure: WithMetadata): StopDetails {
+  const cancelReason = cancelReasonOf(failure);
+  const abandonedSteps = abandonedStepsOf(failure);
+  return { ...(cancelReason && { cancelReason }), ...(abandonedSteps.length > 0 && { abandonedSteps }) };
+}

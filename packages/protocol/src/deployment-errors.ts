@@ -96,6 +96,12 @@ export const deploymentErrors = {
     message: 'The deployment at "{url}" runs on {runtime}, which its SDK does not support',
     hint: "Run the deployment on a newer runtime. See docs/reference/sdk.md for the supported runtimes.",
   },
+  "failure-handler-invalid": {
+    status: 400,
+    source: "admin",
+    message: "The onFailure option of a handler names a handler that cannot be started",
+    hint: "Correct the option, serve the failure handler from the same endpoint, or register its deployment first.",
+  },
   "breaking-change": {
     status: 409,
     source: "admin",

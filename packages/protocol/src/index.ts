@@ -536,6 +536,11 @@ export {
   abandonedStepsOf,
   CANCEL_REASON_KEY,
   cancelReasonOf,
+  stopDetailsOf,
+  type StopDetails,
   type CancellationRule,
   type CancelReason,
 } from "./cancellation.ts";
+export { FAILURE_HEADER, failureTargetProblem, type FailureHeader } from "./failure-handler.ts";
+export { ACCEPTS_OPTIONS_HEADER, NEGOTIATED_OPTIONS } from "./negotiated-options.ts";
+export type { FailureTarget } from "./manifest.ts";

@@ -80,6 +80,13 @@ export type CertainSchemas = {
   readonly fingerprints?: SchemaFingerprints;
 };
 
+/** The value of `onFailure` in a manifest. */
+export type FailureTarget = {
+  readonly service: string;
+  readonly handler: string;
+  readonly kind: HandlerKind;
+};
+
 export type HandlerManifest = HandlerOptions & {
   readonly name: string;
   readonly kind: HandlerKind;
@@ -109,6 +116,10 @@ export type HandlerManifest = HandlerOptions & {
   /** The names of the events that start the handler. */
   readonly on?: readonly string[];
   readonly batch?: BatchRule;
+  /** The time from the first attempt until the invocation is cancelled. The SDK copies a service's value to its handlers. */
+  readonly timeoutMs?: number;
+  /** The handler that the engine starts when an invocation fails. It is copied like `timeoutMs`. */
+  readonly onFailure?: FailureTarget;
   readonly inputRule?: InputRule;
   readonly outputRule?: OutputRule;
   /**

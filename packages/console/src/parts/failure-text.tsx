@@ -5,7 +5,7 @@ import { StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 export function FailureText({ failure }: { readonly failure: FailureInfo }): JSX.Element {
-  const { message, errorCode, code, hint, stacktrace } = failure;
+  const { message, errorCode, code, hint, stacktrace, cancelReason, abandonedSteps } = failure;
   return (
     <div class="failure">
       <p>
@@ -14,6 +14,8 @@ export function FailureText({ failure }: { readonly failure: FailureInfo }): JSX
           <bdi>{shownLines(message)}</bdi> <code>{errorCode ?? String(code)}</code>
         </span>
       </p>
+      {cancelReason && <p class="hint">Cancel reason: {cancelReason}</p>}
+      {abandonedSteps && <p class="hint">Abandoned steps: {shownLines(abandonedSteps.join(", "))}</p>}
       {hint !== undefined && <p class="hint">{shownLines(hint)}</p>}
       {stacktrace !== undefined && (
         <details>

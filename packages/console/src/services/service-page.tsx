@@ -191,6 +191,8 @@ function optionsOf(handler: HandlerInfo): readonly Fact[] {
   return [
     ["Events", on?.join(", ")],
     ["Batches", batch && `up to ${counted(batch.size, "event")} within ${formatDuration(batch.withinMs)}`],
+    ["Timeout", handler.timeoutMs === undefined ? undefined : formatDuration(handler.timeoutMs)],
+    ["Failure handler", handler.onFailure],
     ["Retry interval", `${formatDuration(initialIntervalMs)}${growth}`],
     [
       "Retry limit",

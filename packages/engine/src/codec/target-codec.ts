@@ -15,6 +15,7 @@ const SOURCE_KINDS: ReadonlyArray<InvocationSource["kind"]> = [
   "outbox",
   "subscription",
   "event",
+  "failure",
 ];
 
 /** Writes a string as its index in a fixed, append-only list. */

@@ -6,6 +6,7 @@ import { isFifthEdition, isSecondEdition, isThirdEdition } from "../limits.ts";
 import type { RegisterDeploymentRecord } from "../record.ts";
 import { IN_PROCESS_SCHEME, type DeploymentRow } from "../rows.ts";
 import { asStored, deploymentAt, nextRevisions } from "../rules/deployments.ts";
+import { invalidFailureHandler } from "../rules/failure-handlers.ts";
 import type { Fold } from "../rules/fold.ts";
 import { recordReleases } from "../rules/releases.ts";
 import type { Tables } from "../tables/tables.ts";
@@ -38,6 +39,12 @@ export function registerDeployment(fold: Fold, record: RegisterDeploymentRecord)
   }
   const only = record.release?.services;
   const taken = manifest.services.filter(({ name }) => only?.includes(name) ?? true);
+  // A rollback must remain possible. A failure handler that it lacks is reported when it starts.
+  const invalid =
+    record.release?.intent === undefined
+      ? invalidFailureHandler(tables, manifest.services, known?.id)
+      : undefined;
+  if (invalid !== undefined) return { ok: false, code: "failure-handler-invalid", message: invalid };
   const breaks = [
     ...taken.flatMap((service) => breakingChanges(tables, service)),
     ...(known === undefined ? [] : lostServices(tables, known.id, manifest)),

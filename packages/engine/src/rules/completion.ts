@@ -9,6 +9,7 @@ import type { Task } from "../task-rows.ts";
 import { leaveGroup } from "./call-groups.ts";
 import { deliverToAll } from "./deliveries.ts";
 import { removeEventWaiter } from "./event-waits.ts";
+import { startFailureHandler } from "./failure-handlers.ts";
 import { enterStatus, setExtras, type Fold } from "./fold.ts";
 import { isAbortedRestart } from "./identity.ts";
 import { expectLateReplies } from "./late-replies.ts";
@@ -67,6 +68,7 @@ export function recordOutcome(fold: Fold, row: Invocation, outcome: Result): voi
   if (row.deployment !== undefined && fold.tables.deployments.get(row.deployment) !== undefined) {
     fold.tables.deployments.edit(row.deployment).live -= 1;
   }
+  if (result.kind === "failure") startFailureHandler(fold, row, result.failure);
   if (wasQueued) leaveInbox(fold, row);
   else releaseLock(fold, row);
   if (row.extras?.queueing !== undefined) leaveGroup(fold, row);

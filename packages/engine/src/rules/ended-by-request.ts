@@ -28,7 +28,7 @@ export function endedByRequest({ result, cancelledInAttempt }: Readonly<Invocati
  * Returns true if a debounce or a singleton displaced the call. The engine's own failures have only a code in their
  * metadata, whereas a user's error with the same code also has a name.
  */
-function wasDisplaced({ metadata = [] }: Failure): boolean {
+export function wasDisplaced({ metadata = [] }: Failure): boolean {
   const [key, code = ""] = metadata[0] ?? [];
   return metadata.length === 1 && key === "holdfast.code" && DISPLACED.has(code);
 }

@@ -62,6 +62,23 @@ export function leaveInbox(fold: Fold, row: Invocation): void {
   row.inboxSeq = 0;
 }
 
+/** Gives a queued invocation the lock or the inbox position of a completing invocation of the same object, if that has one. */
+export function takeOverPosition(fold: Fold, from: Invocation, to: Invocation): void {
+  const { objects, inbox } = fold.tables;
+  const key = objectKeyOf(to.target);
+  if (objects.get(key)?.holder === from.id) {
+    leaveInbox(fold, to);
+    objects.edit(key).holder = to.id;
+    startAttempt(fold, to);
+  } else if (inbox.get(inboxKey(key, from.inboxSeq))?.id === from.id) {
+    [from.inboxSeq, to.inboxSeq] = [to.inboxSeq, from.inboxSeq];
+    for (const { id, inboxSeq } of [from, to]) {
+      inbox.delete(inboxKey(key, inboxSeq));
+      inbox.insert(inboxKey(key, inboxSeq), { id });
+    }
+  }
+}
+
 /** Releases the lock if this invocation holds it, and starts the next one in the queue. */
 export function releaseLock(fold: Fold, row: Invocation): void {
   if (row.target.kind !== "exclusive") return;

@@ -1,8 +1,8 @@
 /** Starts invocations in other partitions for senders that are not handlers. */
 import type { InvokeMessage } from "../partition-rows.ts";
 import type { Fold } from "./fold.ts";
+import type { Submission } from "./new-invocation.ts";
 import { sendMessage } from "./partition-outbox.ts";
-import type { Submission } from "./submit.ts";
 
 /**
  * Sends a submission to the partition that owns its ID, which submits it exactly once and does not reply. Returns false if

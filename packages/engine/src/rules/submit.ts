@@ -1,50 +1,22 @@
 /** Creates invocations for calls from clients and handlers. */
-import { flowFault, flowOf, MessageType, type FlowControl } from "@holdfast/protocol";
+import { flowFault, flowOf, type FlowControl } from "@holdfast/protocol";
 
 import { isSecondEdition, isFifthEdition } from "../limits.ts";
-import type {
-  Inheritance,
-  Invocation,
-  InvocationExtras,
-  InvocationSource,
-  JournalEntry,
-  Target,
-} from "../rows.ts";
-import { POSITIONS_PER_MS } from "../tables/event-tables.ts";
+import type { Invocation, Target } from "../rows.ts";
 import { objectKeyOf, type Tables } from "../tables/tables.ts";
 import { begin } from "./admission.ts";
 import { cancelCallTree } from "./cancel-tree.ts";
 import { forgetInvocation } from "./completion.ts";
 import { isBlockedBy } from "./deadlock.ts";
 import { setExtras, type Fold, type Refusal } from "./fold.ts";
-import { seedIdOf } from "./identity.ts";
-import { appendEntry } from "./journal.ts";
 import { killAhead } from "./kill-tree.ts";
 import { queueingOf } from "./limit-rules.ts";
-import { editObject } from "./locks.ts";
+import { createInvocation, hasDerivedId, type Submission } from "./new-invocation.ts";
 import { directStop, pendingStop } from "./pending-stops.ts";
-import { newestSchemaStamp } from "./schema-stamp.ts";
-import { withEventsSeen } from "./shared-events.ts";
 import { inboxFullMessage, invalidFlowMessage } from "./stored-messages.ts";
-import { pickTags } from "./tags.ts";
 import { hasBegun } from "./unclaimed-promises.ts";
 
-export type Submission = {
-  readonly id: string;
-  readonly target: Target;
-  /** Encoded Input command. */
-  readonly input: Uint8Array;
-  readonly inputHash: number;
-  readonly idempotencyKey: string | undefined;
-  readonly startAt: number;
-  readonly source: InvocationSource;
-  /** For a send from a handler, identifies the command that made it. */
-  readonly sentBy?: string | undefined;
-  readonly inherited?: Inheritance | undefined;
-  readonly extras?: InvocationExtras | undefined;
-  /** True if the call was accepted earlier, and can therefore not be rejected for a full inbox. */
-  readonly isAccepted?: boolean;
-};
+export type { Submission };
 
 export type Submitted =
   | { readonly kind: "created"; readonly row: Invocation }
@@ -113,16 +85,10 @@ export function submit(fold: Fold, submission: Submission): Submitted {
   const refusal = isAccepted ? undefined : refuseFullInbox(fold, submission);
   if (refusal !== undefined) return { kind: "refused", refusal };
   if (existing !== undefined) forgetInvocation(fold, existing);
-  const row = newInvocation(fold, submission);
-  pickTags(tables, row, submission.input);
-  tables.tasks.withdrawAll(submission.id);
-  tables.invocations.insert(submission.id, row, !hasDerivedId(submission));
-  fold.watcher?.created(row);
-  if (row.target.kind === "run") editObject(tables, row.target).runId = row.id;
-  appendEntry(row, inputEntry(fold, submission));
-  row.commandCount = 1;
+  const row = createInvocation(fold, submission);
   const queueing = queueingOf(tables, row.target, row.extras?.queueing);
-  if (queueing !== undefined) setExtras(row, { queueing });
+  // A limit rule must not drop, supersede or expire a failure handler from another partition.
+  if (queueing !== undefined && row.source.kind !== "failure") setExtras(row, { queueing });
   begin(fold, row, submission.startAt);
   return { kind: "created", row };
 }
@@ -141,15 +107,6 @@ function stopUnstarted(fold: Fold, submission: Submission): void {
   if (sender !== undefined && pendingStop(tables, sender) === "kill") return;
   if (pendingStop(tables, row) === "kill") killAhead(fold, row);
   else if (directStop(tables, row) === "cancel") cancelCallTree(fold, row.id, "");
-}
-
-/**
- * Returns true if an invocation with this id may already exist. That is possible if the id is derived from a value that the
- * caller chose, or if the request may arrive twice. The ingress marks such a request by setting its input hash.
- */
-function hasDerivedId({ idempotencyKey, target, source, inputHash }: Submission): boolean {
-  const mayComeAgain = source.kind === "ingress" && inputHash !== 0;
-  return idempotencyKey !== undefined || target.kind === "run" || mayComeAgain;
 }
 
 /**
@@ -196,74 +153,5 @@ export function refuseFullInbox(
   return {
     code: "overloaded",
     message: inboxFullMessage(tables.settings, `${target.service}/${target.key}`, waiting),
-  };
-}
-
-function inputEntry(fold: Fold, { input, target }: Submission): JournalEntry {
-  const cause = newestSchemaStamp(fold.tables, target);
-  return { type: MessageType.Input, body: input, at: fold.at, attempt: 0, deployment: "", cause };
-}
-
-type Identity = Pick<
-  Submission,
-  "id" | "target" | "source" | "idempotencyKey" | "inputHash" | "sentBy" | "inherited" | "extras"
->;
-
-/** An earlier event can have the same time as a new invocation. The invocation then stores the position of that event. */
-function withEventsAfter(
-  { tables, at }: Fold,
-  extras: InvocationExtras | undefined,
-): InvocationExtras | undefined {
-  const { position } = tables.events.log;
-  return position === 0 || position < at * POSITIONS_PER_MS ? extras : { eventsAfter: position, ...extras };
-}
-
-export function newInvocation(fold: Fold, identity: Identity): Invocation {
-  return {
-    id: identity.id,
-    target: identity.target,
-    source: identity.source,
-    idempotencyKey: identity.idempotencyKey,
-    inputHash: identity.inputHash,
-    seedId: identity.inherited?.seedId ?? seedIdOf(fold.tables, identity),
-    inherited: identity.inherited,
-    extras: withEventsAfter(fold, withEventsSeen(fold.tables, identity.extras)),
-    createdAt: fold.at,
-    modifiedAt: fold.at,
-    status: "queued",
-    scheduledAt: 0,
-    startedAt: 0,
-    completedAt: 0,
-    deployment: undefined,
-    attempt: 0,
-    retryCount: 0,
-    failuresSinceCommand: 0,
-    restateVersion: 0,
-    nextRetryAt: 0,
-    timer: "",
-    hasSlot: false,
-    inboxSeq: 0,
-    awaiting: undefined,
-    lastFailure: undefined,
-    events: [],
-    open: new Map(),
-    waiters: [],
-    settledSignals: new Set(),
-    namedSignals: new Map(),
-    cancelledInAttempt: 0,
-    output: undefined,
-    result: undefined,
-    breaks: [],
-    nextRemovalAt: 0,
-    keptUntil: 0,
-    recordedOn: "",
-    lostAttempts: 0,
-    journalLength: 0,
-    commandCount: 0,
-    journalBytes: 0,
-    lastEntryAt: fold.at,
-    tail: [],
-    storing: 0,
-    chunks: [],
   };
 }

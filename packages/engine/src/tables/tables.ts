@@ -379,7 +379,10 @@ export class Tables {
     const pinned = deployment === undefined ? undefined : this.deployments.peek(deployment);
     const manifest = (pinned && configuredService(pinned, service)) ?? this.service(service)?.manifest;
     const handlerManifest = manifest?.handlers.find((candidate) => candidate.name === handler);
-    const settings = resolveSettings(handlerManifest ?? {}, manifest ?? {}, this.#settings);
+    const settings = {
+      ...resolveSettings(handlerManifest ?? {}, manifest ?? {}, this.#settings),
+      manifest: handlerManifest,
+    };
     cached.set(handler, settings);
     return settings;
   }

@@ -121,6 +121,9 @@ export type HandlerInfo = Omit<HandlerDurations, "workflowRetentionMs"> & {
   readonly outputSchema?: unknown;
   readonly promises?: Readonly<Record<string, unknown>>;
   readonly workflowRetentionMs?: number;
+  readonly timeoutMs?: number;
+  /** The failure handler, as "service/handler". */
+  readonly onFailure?: string;
   readonly lazyState: boolean;
   readonly retryPolicy: RetryPolicy;
   /** Defaults to "pinned". */

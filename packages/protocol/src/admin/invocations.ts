@@ -1,12 +1,13 @@
 /** Admin API bodies for invocations: summaries, details, waits and journals. */
 
+import type { StopDetails } from "../cancellation.ts";
 import type { InvocationStatus, WaitReason } from "../invocation-filter.ts";
 import type { QueueOptions } from "../queue-options.ts";
 import type { StreamName } from "../streams.ts";
 import type { Tags } from "../tags.ts";
 
 /** A failure, as it is shown to operators. */
-export type FailureInfo = {
+export type FailureInfo = StopDetails & {
   readonly code: number;
   readonly message: string;
   /** The code from the error catalog, if the failure has one. */
@@ -70,6 +71,8 @@ export type InvokedBy =
       readonly entryIndex?: number;
     }
   | { readonly kind: "restart"; readonly id: string }
+  /** The invocation is the failure handler of the invocation `id`. */
+  | { readonly kind: "failure"; readonly id: string }
   | { readonly kind: "schedule"; readonly name: string }
   | {
       readonly kind: "subscription";
@@ -122,6 +125,10 @@ export type InvocationSummary = {
   readonly restartedFrom?: string;
   /** The id of the invocation's latest restart. */
   readonly restartedAs?: string;
+  /** The time at which a `timeout` cancels the invocation. */
+  readonly deadline?: string;
+  /** The id of the invocation that `onFailure` started. */
+  readonly failureHandler?: string;
   readonly result?: "success" | "failure";
   /** Set if the failure is the result of cancelling or killing this invocation, as opposed to one of its callees. */
   readonly endedBy?: "cancel" | "kill";

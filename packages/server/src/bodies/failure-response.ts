@@ -1,6 +1,12 @@
 /** Builds the response to a call whose invocation has failed. */
 
-import { errorCatalogue, parseExactJson, type Failure, type ProblemJson } from "@holdfast/protocol";
+import {
+  errorCatalogue,
+  parseExactJson,
+  stopDetailsOf,
+  type Failure,
+  type ProblemJson,
+} from "@holdfast/protocol";
 
 import { failureProblem, type FailureKind } from "../http/response.ts";
 import type { SchemaProblem } from "./input-check.ts";
@@ -23,7 +29,7 @@ export function failureResponse(
     else metadata.set(name, value);
   }
   if (hasData) internal.set("data", new TextDecoder().decode(data));
-  const details = failureDetails(internal);
+  const details = { ...failureDetails(internal), ...stopDetailsOf(failure) };
   const chosen = internal.get("code");
   const kind = chosen === undefined ? kindOf(failure, internal.get("name")) : "invocation-failed";
   const problem = failureProblem(httpStatusOf(failure), kind, {

@@ -25,7 +25,6 @@ import {
   type AnyHandlerRef,
   type AnyWorkflowRef,
   type ArgsOf,
-  type Failure,
   type CancelStreamOptions,
   type EmitResponse,
   type EmitResult,
@@ -73,6 +72,7 @@ import { defaultCallLimits } from "../ingress/ingress-settings.ts";
 import { invokeRecord, requireServerRules, validateCall, type ParsedCall } from "../ingress/invoke-record.ts";
 import { requireScope } from "../ingress/scopes.ts";
 import { workflowNotStarted } from "../ingress/targets.ts";
+import { InvocationFailedError } from "./invocation-failed-error.ts";
 import { changesOf, type LimitRules } from "./limit-rules.ts";
 import {
   prepareLocalEvent,
@@ -84,6 +84,8 @@ import { describeInvocation, listInvocations } from "./local-invocations.ts";
 import { LocalPromise } from "./local-promise.ts";
 import { localSchedules } from "./local-schedules.ts";
 import { localStreamName, LocalStreams } from "./local-streams.ts";
+
+export { InvocationFailedError };
 
 export type LocalCallOptions = FlowControl &
   QueueOptions & {
@@ -134,31 +136,6 @@ export type LocalWorkflow<Ref extends AnyHandlerRef> = Omit<LocalHandle<OutputOf
   /** Starts the workflow, unless a run already exists for this key. The response's `status` reports which case applied. */
   submit(...args: SubmitArgs<Ref>): Promise<SendResponse>;
 };
-
-/** Thrown when an invocation failed, was cancelled or was killed. */
-export class InvocationFailedError extends Error {
-  override readonly name = "InvocationFailedError";
-  /** The code of the handler's `TerminalError`. Defaults to `status`. */
-  readonly code: string | number;
-  /** An HTTP status code. It is 500 unless the handler set another, and 409 for cancelled and killed invocations. */
-  readonly status: number;
-  readonly invocationId: string;
-  /** The name of the error that the handler threw, e.g. "TerminalError". */
-  readonly errorName: string;
-  /** The data of the handler's `TerminalError`. */
-  readonly data: unknown;
-
-  constructor(invocationId: string, failure: Failure) {
-    super(failure.message);
-    const metadata = new Map(failure.metadata ?? []);
-    const data = metadata.get("holdfast.data");
-    this.code = metadata.get("holdfast.code") ?? failure.code;
-    this.status = failure.code;
-    this.invocationId = invocationId;
-    this.errorName = metadata.get("holdfast.name") ?? "TerminalError";
-    this.data = data === undefined ? undefined : decodeValue(new TextEncoder().encode(data));
-  }
-}
 
 /** The input type of the promise's schema, or `unknown` if the types do not identify the promise. */
 type PromiseInput<Ref, Name> = Ref extends AnyWorkflowRef

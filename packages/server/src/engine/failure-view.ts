@@ -7,6 +7,7 @@ import {
   errorCatalogue,
   isErrorCode,
   shortText,
+  stopDetailsOf,
   type Failure,
   type FailureInfo,
 } from "@holdfast/protocol";
@@ -28,6 +29,11 @@ export function failureInfo(failure: Failure, lengthMax = DETAILED_LENGTH_MAX): 
   );
   const short = (text: string): string => shortText(text, lengthMax);
   const causes = storedCauses(failure.message, own("cause"));
+  const { abandonedSteps = [], ...reason } = stopDetailsOf(failure);
+  const steps = firstPairs(
+    abandonedSteps.map((name) => [name, ""]),
+    lengthMax,
+  );
   const hints = [
     ...(causes === undefined ? [] : [`Cause: ${short(causes)}`]),
     ...(notUndone === undefined ? [] : [`Steps that were not undone:\n${short(notUndone)}`]),
@@ -37,10 +43,12 @@ export function failureInfo(failure: Failure, lengthMax = DETAILED_LENGTH_MAX): 
     code: failure.code,
     message: short(failure.message),
     ...(errorCode === undefined ? {} : { errorCode: short(errorCode) }),
+    ...reason,
+    ...(steps.pairs.length === 0 ? {} : { abandonedSteps: steps.pairs.map(([name]) => name) }),
     ...(hints.length === 0 ? {} : { hint: hints.join("\n") }),
     ...(stacktrace === undefined ? {} : { stacktrace: short(stacktrace) }),
     ...(pairs.length === 0 ? {} : { metadata: Object.fromEntries(pairs) }),
-    ...(isLong || isCut ? { truncated: true } : {}),
+    ...(isLong || isCut || steps.isCut ? { truncated: true } : {}),
   };
 }
 

@@ -13,6 +13,8 @@ import {
   HoldfastError,
   isRestateEndpoint,
   MANIFEST_MEDIA_TYPE,
+  ACCEPTS_OPTIONS_HEADER,
+  NEGOTIATED_OPTIONS,
   type EndpointManifest,
 } from "@holdfast/protocol";
 
@@ -76,6 +78,7 @@ export async function discover(
       ...CLUSTER_HEADERS,
       accept: ACCEPT,
       [ACCEPTS_RELEASE_HEADER]: "1",
+      [ACCEPTS_OPTIONS_HEADER]: Object.keys(NEGOTIATED_OPTIONS).join(),
     },
     addresses,
   });

@@ -144,6 +144,8 @@ function handlerProblem(service: string, kind: ServiceKind, handler: unknown): s
     tagsProblem(owner, handler["tags"]) ??
     webhookProblem(owner, handler) ??
     subscriptionProblem(owner, handler) ??
+    timeoutProblem(owner, handler) ??
+    onFailureProblem(owner, handler) ??
     optionsProblem(owner, handler) ??
     declaredProblem(service, name, handler["kind"] as HandlerKind, handler["schedules"])
   );
@@ -167,6 +169,19 @@ function subscriptionProblem(owner: string, { on = [], batch, kind }: Json): str
   if (kind !== "run" && isCount(size, 1, BATCH_SIZE_MAX) && isCount(withinMs, 0, Number.MAX_SAFE_INTEGER))
     return undefined;
   return `${owner} has the invalid batch ${shown(batch)}`;
+}
+
+function timeoutProblem(owner: string, { timeoutMs = 1 }: Json): string | undefined {
+  if (Number.isSafeInteger(timeoutMs) && (timeoutMs as number) > 0) return undefined;
+  return `timeoutMs of ${owner} must be a positive whole number of milliseconds, not ${shown(timeoutMs)}`;
+}
+
+function onFailureProblem(owner: string, { onFailure }: Json): string | undefined {
+  if (onFailure === undefined) return undefined;
+  const { service, handler, kind } = isObject(onFailure) ? onFailure : {};
+  const isKind = kind === "plain" || kind === "exclusive" || kind === "shared";
+  if (isKind && typeof service === "string" && typeof handler === "string") return undefined;
+  return `${owner} has the invalid onFailure ${shown(onFailure)}`;
 }
 
 function tagsProblem(owner: string, tags: unknown): string | undefined {

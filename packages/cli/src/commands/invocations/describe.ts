@@ -141,6 +141,7 @@ function show(detail: InvocationDetail, audit: readonly AuditEntry[], out: Outpu
     ["Created", `${fullTime(detail.createdAt, now)} by ${callerOf(detail.invokedBy)}`],
     ["Scheduled", fullTime(detail.scheduledAt, now)],
     ["Started", fullTime(detail.startedAt, now)],
+    ["Deadline", fullTime(detail.deadline, now)],
     ["Completed", fullTime(detail.completedAt, now)],
     ["Time", timeText(detail, now)],
     ["Retained until", retentionEnd(detail.retentionUntil, now)],
@@ -166,6 +167,9 @@ function show(detail: InvocationDetail, audit: readonly AuditEntry[], out: Outpu
     ...waitsOf(detail).map((wait) => ["Waiting for", waitText(wait, now)] as const),
     ["Waits", detail.waitingForCount === undefined ? undefined : `${detail.waitingForCount} total`],
     ["Failure", failureCell(detail.failure, detail)],
+    ["Cancel reason", detail.failure?.cancelReason],
+    ["Abandoned steps", detail.failure?.abandonedSteps?.map((name) => shownLine(name)).join(", ")],
+    ["Failure handler", detail.failureHandler],
     ["Last failure", detail.failure === undefined ? failureCell(detail.lastFailure, detail, now) : undefined],
   ]);
 }
@@ -188,6 +192,8 @@ function callerOf(invokedBy: InvokedBy | undefined): string {
       return invokedBy.target === undefined ? invokedBy.id : `${invokedBy.id} (${invokedBy.target})`;
     case "restart":
       return `a restart of ${invokedBy.id}`;
+    case "failure":
+      return `the failure of ${invokedBy.id}`;
     case "schedule":
       return `schedule ${invokedBy.name}`;
     case "subscription":

@@ -47,6 +47,10 @@ function show(service: ServiceInfo, rules: readonly LimitRuleInfo[], ingressUrl:
     ["Public", service.public ? "yes" : "no (only other handlers can call it)"],
     ["Newest versioning", taking.length === 0 ? undefined : taking.join(", ")],
     ["Description", documentation],
+    ...handlers.flatMap(({ name: handler, timeoutMs, onFailure }) => [
+      [`Timeout of ${handler}`, timeoutMs === undefined ? undefined : formatDuration(timeoutMs)] as const,
+      [`On failure of ${handler}`, onFailure] as const,
+    ]),
     ...handlers.map(({ name: handler, on, batch }) => {
       const batches = batch && `, in batches of up to ${batch.size} within ${formatDuration(batch.withinMs)}`;
       return [`Events of ${handler}`, on && on.join(", ") + (batches ?? "")] as const;

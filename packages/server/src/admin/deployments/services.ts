@@ -92,6 +92,8 @@ function handlerInfo(engine: EngineAccess, row: ServiceRow, handler: HandlerMani
     ...(outputSchema === undefined ? {} : { outputSchema }),
     ...(promises === undefined ? {} : { promises }),
     ...durationsOf(handler, settings),
+    ...(handler.timeoutMs === undefined ? {} : { timeoutMs: handler.timeoutMs }),
+    ...(handler.onFailure && { onFailure: `${handler.onFailure.service}/${handler.onFailure.handler}` }),
     lazyState: settings.lazyState,
     retryPolicy: settings.retryPolicy,
     ...(takingOver(row.manifest).includes(handler.name) ? { versioning: "newest" } : {}),

@@ -82,6 +82,7 @@ export function summaryOf(
     invokedBy: invokedBy(row),
     ...(row.source.kind === "restart" ? { restartedFrom: row.source.id } : {}),
     ...restartedAs(row),
+    ...(row.extras?.failureHandler === undefined ? {} : { failureHandler: row.extras.failureHandler }),
     ...outcomeOf(row, lengthMax),
     ...endedBy(row),
     journalEntries: row.journalLength,
@@ -144,7 +145,8 @@ function invokedBy({ source }: Readonly<Invocation>): InvokedBy {
     case "invocation":
       return { kind: "invocation", id: source.id };
     case "restart":
-      return { kind: "restart", id: source.id };
+    case "failure":
+      return { kind: source.kind, id: source.id };
     case "schedule":
       return { kind: "schedule", name: source.id };
     case "subscription": {

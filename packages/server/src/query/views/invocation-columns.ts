@@ -93,7 +93,7 @@ const origin: readonly Column[] = [
   read(
     "invoked_by",
     "text",
-    "Origin of the invocation: ingress, service (a handler), schedule, outbox, subscription, event or restart_as_new",
+    "Origin of the invocation: ingress, service (a handler), schedule, outbox, subscription, event, failure or restart_as_new",
     ({ source }) =>
       source.kind === "invocation" ? "service" : source.kind === "restart" ? "restart_as_new" : source.kind,
   ),

@@ -1,0 +1,135 @@
+/** Starts `onFailure`. That happens in the record that stores the failure, and therefore exactly once. */
+import {
+  decodeMessage,
+  encodeMessage,
+  FAILURE_HEADER,
+  failureTargetProblem,
+  formatInvocationId,
+  MessageType,
+  newRawInvocationId,
+  partitionKeyOf,
+  type Failure,
+  type FailureHeader,
+  type FailureTarget,
+  type InputCommand,
+  type ServiceManifest,
+} from "@holdfast/protocol";
+
+import { must } from "../assert.ts";
+import { idNextTo, placeOf, type Layout } from "../placement.ts";
+import type { Invocation, Target } from "../rows.ts";
+import type { Tables } from "../tables/tables.ts";
+import { wasDisplaced } from "./ended-by-request.ts";
+import { setExtras, type Fold } from "./fold.ts";
+import { startOrQueue, takeOverPosition } from "./locks.ts";
+import { createInvocation, type Submission } from "./new-invocation.ts";
+import { forwardSubmission } from "./remote-starts.ts";
+import { spendOnCopy } from "./slices.ts";
+
+/** Longer metadata values are omitted, because the failure shares one message with the input. */
+const METADATA_LENGTH_MAX = 65_536;
+
+/** Call this before the failed invocation releases its lock or leaves its inbox. */
+export function startFailureHandler(fold: Fold, row: Invocation, failure: Failure): void {
+  const { tables } = fold;
+  const { service, handler, key } = row.target;
+  const { manifest } = tables.handlerSettings(row.deployment, service, handler);
+  if (manifest?.onFailure === undefined || (row.attempt === 0 && wasDisplaced(failure))) return;
+  const input = decodeMessage(
+    MessageType.Input,
+    must(tables.journal(row, 1)[0], "input").body,
+  ) as InputCommand;
+  // Unlike the source, the header also identifies a restarted failure handler.
+  if (input.headers.some(([name]) => name === FAILURE_HEADER)) return;
+  spendOnCopy(fold, input.value);
+  const metadata = failure.metadata?.filter(([, value]) => value.length <= METADATA_LENGTH_MAX) ?? [];
+  const header: FailureHeader = {
+    invocationId: row.id,
+    service,
+    handler,
+    key,
+    failure: { code: failure.code, message: failure.message, metadata },
+    isRaw: manifest.isRaw,
+    takesBatches: manifest.batch && true,
+  };
+  const target = targetOf(tables, row.target, manifest.onFailure);
+  const submission: Submission = {
+    id: failureHandlerId(tables.partitions.placement, target, {
+      id: row.id,
+      at: fold.at,
+      number: tables.takeNumber(),
+    }),
+    target,
+    input: encodeMessage({ ...input, headers: [...input.headers, [FAILURE_HEADER, JSON.stringify(header)]] }),
+    inputHash: 0,
+    idempotencyKey: undefined,
+    startAt: 0,
+    source: { kind: "failure", id: row.id },
+  };
+  setExtras(row, { failureHandler: submission.id });
+  if (forwardSubmission(fold, submission)) return;
+  // Admission is skipped, because neither a full inbox nor a limit rule may discard a failure handler.
+  const created = createInvocation(fold, submission);
+  startOrQueue(fold, created);
+  if (created.status === "queued") takeOverPosition(fold, row, created);
+}
+
+/**
+ * If the declared handler is gone, uses the one that the newest code names. Without that too, the invocation is still created,
+ * and its attempts report the missing handler.
+ */
+function targetOf(tables: Tables, failed: Target, declared: FailureTarget): Target {
+  const usable = (named: FailureTarget | undefined): FailureTarget | undefined => {
+    const found = named && tables.service(named.service)?.handlers.get(named.handler);
+    return found && failureTargetProblem(failed.kind, found) === undefined
+      ? { ...named, kind: found.kind }
+      : undefined;
+  };
+  const newest = tables.service(failed.service)?.handlers.get(failed.handler)?.onFailure;
+  const { service, handler, kind } = usable(declared) ?? usable(newest) ?? declared;
+  const { key, scope } = failed;
+  return {
+    service,
+    handler,
+    key: kind === "plain" ? "" : key,
+    kind,
+    ...(scope === undefined ? {} : { scope }),
+  };
+}
+
+/** Derives the ID, because a proposer cannot know what its record will fail. `number` separates failures under a reused ID. */
+export function failureHandlerId(
+  layout: Layout | undefined,
+  target: Target,
+  failed: { readonly id: string; readonly at: number; readonly number: number },
+): string {
+  const seed = `${failed.id} ${failed.number}`;
+  const random = Uint8Array.of(...partitionKeyOf(seed), ...partitionKeyOf(`${seed}+`).subarray(0, 2));
+  const place = placeOf(layout, target);
+  const id = formatInvocationId(newRawInvocationId(partitionKeyOf(place ?? seed), failed.at, random));
+  return place === undefined ? idNextTo(layout, id, failed.id) : id;
+}
+
+/** Describes the first `onFailure` of these services that could not start after their registration. */
+export function invalidFailureHandler(
+  tables: Tables,
+  services: readonly ServiceManifest[],
+  deployment: string | undefined,
+): string | undefined {
+  for (const service of services) {
+    for (const { name, kind, onFailure } of service.handlers) {
+      if (onFailure === undefined) continue;
+      const registered = tables.service(onFailure.service);
+      const remains = registered?.deployment !== deployment && registered?.usesRestateSdk === false;
+      const owner =
+        services.find((each) => each.name === onFailure.service) ??
+        (remains ? registered.manifest : undefined);
+      const target = owner?.handlers.find((each) => each.name === onFailure.handler);
+      const problem =
+        target === undefined ? "no Holdfast SDK deployment serves" : failureTargetProblem(kind, target);
+      if (problem !== undefined)
+        return `onFailure of ${service.name}/${name} names ${onFailure.service}/${onFailure.handler}, which ${problem}`;
+    }
+  }
+  return undefined;
+}
