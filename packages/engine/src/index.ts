@@ -189,3 +189,4 @@ export {
 export { placeOfCall } from "./rules/call-placement.ts";
 export { aliasKey } from "./tables/partition-tables.ts";
 export { refuseUnconfirmed } from "./rules/late-replies.ts";
+export { isWaitingForCallees } from "./rules/ending-state.ts";

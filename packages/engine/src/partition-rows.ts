@@ -1,5 +1,5 @@
 /** The messages between partitions, and the rows that make each of them take effect exactly once. */
-import type { Result } from "@holdfast/protocol";
+import type { CancelReason, Result } from "@holdfast/protocol";
 
 import type { EventMessage } from "./event-rows.ts";
 import type { PermitGrantMessage, PermitReportMessage } from "./permit-rows.ts";
@@ -64,6 +64,8 @@ export type InvokeMessage = {
   readonly originals?: readonly string[] | undefined;
   /** True if the caller was cancelled before the call was recorded. */
   readonly isCancelled?: true | undefined;
+  /** Set with `isCancelled` if the call has a cancellation rule, so that a shared or detached callee continues. */
+  readonly hasRule?: true | undefined;
   /** The key of the sender's document that receives the outcome. See `records/remote-starts.ts`. */
   readonly replyTo?: string | undefined;
   /** See `InvokeRecord`. */
@@ -111,7 +113,17 @@ export type TaskMessage = {
   readonly kind: "task";
   readonly task: Task;
   readonly by?: string | undefined;
+  readonly reason?: CancelReason | undefined;
   readonly result?: Result | undefined;
+};
+
+/** See `rules/wait-probe.ts`. */
+export type WaitProbeMessage = {
+  readonly kind: "wait-probe";
+  readonly call: Omit<Task, "kind">;
+  /** The invocations to visit, from last to first. */
+  readonly ahead: readonly string[];
+  readonly visited: readonly string[];
 };
 
 export type SignalMessage = {
@@ -143,6 +155,7 @@ export type PartitionMessage =
   | PermitReportMessage
   | PermitGrantMessage
   | TaskMessage
+  | WaitProbeMessage
   | SignalMessage
   | ConfigureMessage;
 

@@ -4,6 +4,7 @@
  */
 import type {
   AwaitingSet,
+  CancelReason,
   EndpointManifest,
   Failure,
   HandlerKind,
@@ -54,10 +55,28 @@ export type JournalEntry = {
   readonly cause: string;
 };
 
+/** The cancellation of the caller cancels an `owned` call, but not a `cleanup` call. */
+export type CallMode = "owned" | "cleanup" | "cancelled";
+
+/** The wait of a failed invocation for its callees. See `rules/ending.ts`. */
+export type Ending = {
+  readonly since: number;
+  /** The number of open calls, or 0 once the wait is over. */
+  readonly calls: number;
+  /** The key of the `ending` timer, or "". */
+  readonly timer: string;
+  /** The completion id of the handler's `EndCalls` command. */
+  readonly completionId?: number;
+  /** The outcome, if the engine failed the invocation. Its handler does not run again. */
+  readonly failure?: Failure;
+};
+
 /** A command that is waiting for its completion, keyed by completion id. Removed when the completion is appended. */
 export type OpenOperation = {
   /** A `remote` operation is waiting for a reply from another partition. */
-  readonly kind: "run" | "sleep" | "call" | "promise" | "attach" | "event" | "remote";
+  readonly kind: "run" | "sleep" | "call" | "promise" | "attach" | "event" | "remote" | "end-calls";
+  /** Absent for a call without a cancellation rule, and for other operations. */
+  readonly mode?: CallMode;
   /** Name of the step or promise, id of the called or attached invocation, or key of the event's topic. */
   readonly detail: string;
   readonly since: number;
@@ -179,6 +198,11 @@ export type InvocationExtras = CallExtras & {
   readonly cancelledAt?: number;
   /** The number of cancel signals in the journal, including those that a restart copied. Counted from the seventh edition on. */
   readonly cancels?: number;
+  /** The reason of the first cancellation, unless it was a request. It is kept after completion. */
+  readonly cancelReason?: CancelReason;
+  readonly ending?: Ending;
+  /** Set if a send started the invocation, and a call could join it through its idempotency key or workflow key. */
+  readonly isSent?: true;
   /** Set while a scheduled invocation is counted by `DeadlockTables.countAwaitedDelay`. */
   readonly isAwaitedDelay?: true;
   /**
@@ -470,6 +494,7 @@ export const SLICE_KINDS = [
   "batch",
   "permit-report",
   "permit-grants",
+  "ending",
 ] as const;
 export type SliceKind = (typeof SLICE_KINDS)[number];
 

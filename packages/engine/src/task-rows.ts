@@ -1,5 +1,5 @@
 /** The rows that store the remaining work of large cancellations, kills, completions and deadlock searches. */
-import type { Result } from "@holdfast/protocol";
+import type { CancelReason, Result } from "@holdfast/protocol";
 
 /**
  * Positions in this list are stored, so only append to it.
@@ -13,6 +13,9 @@ import type { Result } from "@holdfast/protocol";
  * | leave                 | an invocation     | removes the operation `number` of `source` from the subject's waiters
  * | clear-timer           | a timer key       | removes the timer of a sleep
  * | leave-topic           | a waiter key      | removes the waiter of an event
+ * | probe                 | an invocation     | searches for a chain of waits from the subject to its caller `source`
+ *
+ * The `number` of a `cancel` or `probe` task is the completion id of the call. It is 0 for a call without a cancellation rule.
  */
 export const TASK_KINDS = [
   "cancel",
@@ -25,6 +28,7 @@ export const TASK_KINDS = [
   "leave",
   "clear-timer",
   "leave-topic",
+  "probe",
 ] as const;
 
 /** One unit of deferred work. */
@@ -44,6 +48,9 @@ export type TaskContext = {
   /** The result that the tasks deliver. */
   readonly result?: Result | undefined;
 };
+
+/** The context of a task that runs without being stored in a page. */
+export type DirectContext = TaskContext & { readonly reason?: CancelReason | undefined };
 
 /** The maximum number of tasks in a page. Stored logs depend on this value. */
 export const PAGE_TASKS = 500;

@@ -462,6 +462,8 @@ export {
   type ExtensionCommand,
   type ListRange,
   type ReadListCommand,
+  type CancelCallsCommand,
+  type EndCallsCommand,
   type RequestEventCommand,
   type StepOutputMessage,
   type StreamWrite,

@@ -58,6 +58,7 @@ export function checkTables(tables: Tables): TableReport {
     sequences.addInvocation(row);
     report(id, checkJournal(tables, row));
     report(id, backlog.add(row));
+    report(id, checkEnding(tables, row));
     if (!isInBacklog(row)) report(id, checkProgress(tables, row));
     const settled = new Set(
       tables.tasks.of(id).flatMap(({ task }) => (isDelivery(task) ? [task.number] : [])),
@@ -138,6 +139,17 @@ function checkProgress(tables: Tables, row: Readonly<Invocation>): string | unde
   }
 }
 
+function checkEnding(tables: Tables, { extras, open }: Readonly<Invocation>): string | undefined {
+  if (extras?.ending === undefined) return undefined;
+  const { calls, failure, timer } = extras.ending;
+  const count = [...open.values()].filter(({ kind }) => kind === "call").length;
+  if (calls > 0 && calls !== count) return `is waiting for ${calls} cancelled calls, but has ${count}`;
+  const needsTimer = calls === 0 ? failure !== undefined : tables.partitions.placement !== undefined;
+  return needsTimer && tables.timers.get(timer) === undefined
+    ? "has failed without a timer, so it might never complete"
+    : undefined;
+}
+
 function checkQueued(tables: Tables, row: Readonly<Invocation>): string | undefined {
   const key = objectKeyOf(row.target);
   const object = tables.objects.get(key);
@@ -158,6 +170,7 @@ function checkOperation(
   switch (operation.kind) {
     case "run":
     case "remote":
+    case "end-calls":
       return undefined;
     case "sleep":
       return tables.timers.get(operation.timer) === undefined

@@ -15,6 +15,7 @@ import { EVENTS_MAX } from "../limits.ts";
 import type {
   Break,
   Inheritance,
+  CallMode,
   Invocation,
   InvocationEvent,
   InvocationExtras,
@@ -52,7 +53,7 @@ const STATUSES: readonly InvocationStatus[] = [
   "completed",
   "ready",
 ];
-const OPEN_KINDS: ReadonlyArray<OpenOperation["kind"]> = [
+const OPEN_KINDS: ReadonlyArray<OpenOperation["kind"] | CallMode> = [
   "run",
   "sleep",
   "call",
@@ -60,6 +61,10 @@ const OPEN_KINDS: ReadonlyArray<OpenOperation["kind"]> = [
   "attach",
   "event",
   "remote",
+  "end-calls",
+  "owned",
+  "cleanup",
+  "cancelled",
 ];
 const WAITER_KINDS: ReadonlyArray<Waiter["kind"]> = ["call", "attach"];
 const EVENT_KINDS: ReadonlyArray<InvocationEvent["kind"]> = [
@@ -244,7 +249,7 @@ function writeEvent(event: InvocationEvent): void {
 
 function writeOperation(completionId: number, operation: OpenOperation): void {
   writer.uint(completionId);
-  writeWord(writer, OPEN_KINDS, operation.kind);
+  writeWord(writer, OPEN_KINDS, operation.mode ?? operation.kind);
   writer.string(operation.detail);
   writer.uint(operation.since);
   writer.string(operation.timer);
@@ -357,16 +362,19 @@ function readEvent(reader: BinaryReader): InvocationEvent {
 
 function readOpen(reader: BinaryReader): readonly [number, OpenOperation] {
   const completionId = reader.uint();
+  const word = readWord(reader, OPEN_KINDS);
+  const isMode = word === "owned" || word === "cleanup" || word === "cancelled";
   return [
     completionId,
     {
-      kind: readWord(reader, OPEN_KINDS),
+      kind: isMode ? "call" : word,
       detail: reader.string(),
       since: reader.uint(),
       timer: reader.string(),
       failures: reader.uint(),
       lastFailure: reader.string(),
       nextTryAt: reader.uint(),
+      ...(isMode && { mode: word }),
     },
   ];
 }

@@ -7,6 +7,7 @@ import { Partition } from "../apply.ts";
 import { must } from "../assert.ts";
 import { checkTables } from "../check/check-tables.ts";
 import { evenLayout, PARTITIONS_MAX, type Layout, type Placement } from "../placement.ts";
+import { scheduleProbe } from "../rules/ending-state.ts";
 import { editBucket } from "../rules/limit-buckets.ts";
 import { watchDebt } from "../rules/limit-rates.ts";
 import { startAttempt } from "../rules/next-attempt.ts";
@@ -94,7 +95,7 @@ function* inBatches(
 function* rebuild(
   target: RowSource,
   placement: Placement,
-  { debts, admitted }: Rebuilt,
+  { debts, admitted, ending }: Rebuilt,
 ): Generator<Commits, void, void> {
   const tables = new Tables(target);
   function* commit(): Generator<Commits, void, void> {
@@ -108,6 +109,7 @@ function* rebuild(
       editBucket(tables, bucket).debt = debt;
       watchDebt(fold, bucket);
     });
+  for (const id of ending) change(tables, (fold) => scheduleProbe(fold, tables.invocations.edit(id)));
   for (const { id } of admitted.toSorted(
     (a, b) => a.rank - b.rank || b.priority - a.priority || a.seq - b.seq,
   )) {

@@ -18,6 +18,7 @@ import { COORDINATOR, partitionOfId, partitionOfPlace, placeOf, type Layout } fr
 import type { HandlerOutcomes } from "../release-rows.ts";
 import type { Debt, Invocation, TimerRow } from "../rows.ts";
 import { groupKeyOf } from "../rules/call-groups.ts";
+import { isWaitingForCallees } from "../rules/ending-state.ts";
 import { setExtras } from "../rules/fold.ts";
 import { queueingOf } from "../rules/limit-rules.ts";
 import { placeOfStream } from "../rules/remote-streams.ts";
@@ -58,6 +59,8 @@ export type Rebuilt = {
     readonly priority: number;
     readonly seq: number;
   }>;
+  /** The failed invocations whose callees may now be in other partitions. */
+  readonly ending: string[];
   /** The numbers of pinned invocations, stalled invocations and event waiters. */
   readonly counts: Map<string, number>;
 };
@@ -83,7 +86,7 @@ export class Split {
   constructor(options: SplitOptions) {
     this.#old = options;
     for (let to = options.partition; to < options.layout.count; to += options.oldCount)
-      this.#rebuilt.set(to, { debts: new Map(), admitted: [], counts: new Map() });
+      this.#rebuilt.set(to, { debts: new Map(), admitted: [], ending: [], counts: new Map() });
   }
 
   /** Valid after all writes have been read. */
@@ -212,6 +215,7 @@ export class Split {
   /** Takes an invocation out of its slots and queues, and notes whether the new partition must admit it. */
   #withdraw(row: Invocation, to: number): void {
     const { backlog, queueing } = row.extras ?? {};
+    if (isWaitingForCallees(row) && row.extras?.ending?.timer === "") this.rebuiltIn(to).ending.push(row.id);
     const isQueued = row.status === "ready" && row.inboxSeq !== 0;
     if (row.status === "running" || backlog !== undefined || isQueued) {
       const [rank, priority] = isQueued
@@ -234,7 +238,7 @@ export class Split {
   }
 
   #timer({ kind, id }: TimerRow): Copies {
-    if (["sleep", "start", "retry", "expiry"].includes(kind)) return this.#ofId(id);
+    if (["sleep", "start", "retry", "expiry", "ending"].includes(kind)) return this.#ofId(id);
     if (["rate", "limits", "limit-sweep", "backlog", "probe"].includes(kind)) return "none";
     if (kind === "permit-report" || kind === "permit-grants") return "none";
     if (kind === "schedule" || kind === "batch") return this.#old.partition;

@@ -12,6 +12,7 @@ import { runTask, runTasks } from "../rules/run-tasks.ts";
 import { reportEventPressure } from "../rules/shared-events.ts";
 import { spend } from "../rules/slices.ts";
 import type { TaskStack } from "../rules/tasks.ts";
+import { continueProbe } from "../rules/wait-probe.ts";
 import { applyReply } from "./attempt-messages/remote.ts";
 import { applySignalMessage } from "./attempt-messages/signal.ts";
 import { followConfiguration } from "./configuration.ts";
@@ -75,6 +76,8 @@ function applyMessage(fold: Fold, from: number, message: PartitionMessage, reser
       return applyGrant(fold, message);
     case "task":
       return applyTask(fold, message);
+    case "wait-probe":
+      return continueProbe(fold, message);
     case "signal":
       return applySignalMessage(fold, message);
     case "configure":

@@ -5,7 +5,7 @@ import { assert } from "../assert.ts";
 import type { InvokeMessage, LookupMessage, Requester } from "../partition-rows.ts";
 import type { Invocation } from "../rows.ts";
 import { conflictOf } from "../rules/call-conflicts.ts";
-import { cancelCallTree } from "../rules/cancel-tree.ts";
+import { cancelLocalCallee, reasonOfTask } from "../rules/cancel-tree.ts";
 import type { Fold } from "../rules/fold.ts";
 import { sendMessage } from "../rules/partition-outbox.ts";
 import { runOf } from "../rules/promises.ts";
@@ -39,7 +39,10 @@ export function serveInvoke(fold: Fold, from: number, message: InvokeMessage, re
     alias: row.id === message.id ? undefined : message.id,
     result: requester.kind === "call" ? result : undefined,
   });
-  if (waits && message.isCancelled === true) cancelCallTree(fold, row.id, "");
+  if (!waits || message.isCancelled !== true) return;
+  const number = message.hasRule === true ? (requester.resultId ?? 0) : 0;
+  const task = { kind: "cancel", subject: row.id, source: requester.id, number } as const;
+  cancelLocalCallee(fold, task, reasonOfTask(task));
 }
 
 function submitRemote(

@@ -7,6 +7,7 @@ import { becomeDue, expireWaiting } from "../rules/admission.ts";
 import { drainBacklog, probeDeployment } from "../rules/backlog-drain.ts";
 import { continueDeadlockSearches } from "../rules/deadlock-slices.ts";
 import { deliverPending } from "../rules/deliveries.ts";
+import { continueEnding } from "../rules/ending.ts";
 import { continueStarts, startBatch } from "../rules/event-starts.ts";
 import { expireEvent, startEventRetention } from "../rules/event-topics.ts";
 import { deliverDue } from "../rules/event-waits.ts";
@@ -41,6 +42,7 @@ const SLICES: Readonly<Record<SliceKind, (fold: Fold, subject: string) => void>>
   batch: startBatch,
   "permit-report": continueReport,
   "permit-grants": continueGrants,
+  ending: continueEnding,
 };
 
 export function fireTimers(fold: Fold, keys: readonly string[]): void {

@@ -7,7 +7,7 @@ import { isSixthEdition, defaultFoldSettings } from "../limits.ts";
 import type { AwaitingSet, Invocation, InvocationEvent } from "../rows.ts";
 import { joinBacklog } from "./backlog.ts";
 import { releaseCancel } from "./cancel-signal.ts";
-import { completeInvocation } from "./completion.ts";
+import { failAfterCallees } from "./ending.ts";
 import { addEvent, newEvent } from "./events.ts";
 import { enterStatus, type Fold } from "./fold.ts";
 import { hasArrived, hasNewEntries } from "./journal.ts";
@@ -74,10 +74,7 @@ export function failAttempt(fold: Fold, row: Invocation, failure: AttemptFailure
   addEvent(row, event);
   if (failure.counted) countStall(fold, row);
   if (failure.behavior === ErrorBehavior.Fail) {
-    completeInvocation(fold, row, {
-      kind: "failure",
-      failure: { code: failure.status, message: failure.message },
-    });
+    failAfterCallees(fold, row, { code: failure.status, message: failure.message });
     return;
   }
   if (missedCancel(fold, row, failure)) {
@@ -144,10 +141,7 @@ function staysInCrashCount(last: InvocationEvent | undefined, failure: AttemptFa
 
 function giveUp(fold: Fold, row: Invocation, failure: AttemptFailure, how: "pause" | "kill"): void {
   if (how === "kill") {
-    completeInvocation(fold, row, {
-      kind: "failure",
-      failure: { code: failure.status, message: failure.message },
-    });
+    failAfterCallees(fold, row, { code: failure.status, message: failure.message });
   } else {
     pauseInvocation(
       fold,

@@ -2,6 +2,7 @@
 import { flowOf, MessageType, type StartMessage } from "@holdfast/protocol";
 
 import { randomSeedOf } from "../hash.ts";
+import { isEighthEdition } from "../limits.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
 import { objectKeyOf, type Tables } from "../tables/tables.ts";
 import { noteStart } from "./breaker.ts";
@@ -98,5 +99,6 @@ function startMessage(fold: Pick<Fold, "tables" | "at">, row: Readonly<Invocatio
     ...(stepDelays.length === 0 ? {} : { stepDelays }),
     ...(row.idempotencyKey === undefined ? {} : { idempotencyKey: row.idempotencyKey }),
     ...flowOf(row.target),
+    ...(isEighthEdition(tables.settings) && { endsCalls: true }),
   };
 }

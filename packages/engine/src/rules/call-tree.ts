@@ -62,10 +62,6 @@ export function calleesOf(tables: Tables, row: Readonly<Invocation>, limit?: num
   return awaitedBy(tables, row, false, limit);
 }
 
-export function stopTasks(
-  kind: "cancel" | "kill" | "kill-created",
-  source: string,
-  ids: readonly string[],
-): Task[] {
+export function stopTasks(kind: "kill" | "kill-created", source: string, ids: readonly string[]): Task[] {
   return ids.map((subject) => ({ kind, subject, source, number: 0 }));
 }

@@ -12,6 +12,7 @@ import {
   decodeMessage,
   isCommandType,
   MessageType,
+  type CancelReason,
   type Command,
 } from "@holdfast/protocol";
 
@@ -19,14 +20,16 @@ import { CLEAN_UP_MS, isSeventhEdition } from "../limits.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
 import { setExtras, type Fold } from "./fold.ts";
 import { notify } from "./journal.ts";
+import { usesRestateSdk } from "./restate.ts";
 
 const CAUSE = "cancel";
 
-export function deliverCancel(fold: Fold, row: Invocation): void {
+export function deliverCancel(fold: Fold, row: Invocation, reason: CancelReason = "request"): void {
   row.cancelledInAttempt = row.attempt;
   if (isSeventhEdition(fold.tables.settings)) setExtras(row, { cancelledAt: fold.at });
   countCancel(fold, row);
-  notify(fold, row, { type: MessageType.Signal, index: CANCEL_SIGNAL, result: { kind: "void" } }, CAUSE);
+  const signal = { type: MessageType.Signal, index: CANCEL_SIGNAL, result: { kind: "void" } } as const;
+  notify(fold, row, reason === "request" || usesRestateSdk(row) ? signal : { ...signal, reason }, CAUSE);
 }
 
 /** Call this for each cancel signal that is added to the journal. */

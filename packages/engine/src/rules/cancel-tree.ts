@@ -1,21 +1,23 @@
 /** Propagates a cancellation to an invocation and to the callees that it is waiting for. */
-import type { Failure } from "@holdfast/protocol";
+import type { CancelReason } from "@holdfast/protocol";
 
 import { isFifthEdition, isSeventhEdition } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
-import { calleesOf, fitsInRecord, stopTasks, visitCallTree } from "./call-tree.ts";
+import type { DirectContext, Task } from "../task-rows.ts";
+import { isPendingCall, isSpared, markCancelled, propagateCancel } from "./call-ownership.ts";
+import { calleesOf, fitsInRecord } from "./call-tree.ts";
 import { deliverCancel, hasGoneOn, holdCancel } from "./cancel-signal.ts";
 import { completeInvocation } from "./completion.ts";
 import { deliverPending } from "./deliveries.ts";
 import { addEvent, newEvent } from "./events.ts";
-import type { Fold } from "./fold.ts";
+import { setExtras, type Fold } from "./fold.ts";
 import { startAttempt } from "./next-attempt.ts";
+import { cancelledResult, releaseCall } from "./release-call.ts";
+import { forwardTask } from "./remote-tasks.ts";
 import { cancelsCallees, usesRestateSdk } from "./restate.ts";
 import { cancelRepeatedMessage, cancelRequestedMessage } from "./stored-messages.ts";
 import { deferTasks, pushTasks, type TaskStack } from "./tasks.ts";
 import { isUnreached } from "./unreached.ts";
-
-const CANCELLED: Failure = { code: 409, message: "cancelled" };
 
 /**
  * Cancels an invocation. An invocation that has not started completes immediately. Otherwise, its handler receives the
@@ -27,32 +29,83 @@ const CANCELLED: Failure = { code: 409, message: "cancelled" };
  * invocation nor its callees, unless the handler has evidently continued its work. `by` is the id of the cancelling
  * invocation, if there is one.
  */
-export function cancelCallTree(fold: Fold, id: string, by: string): void {
-  if (fitsInRecord(fold, id, (row, limit) => calleesOf(fold.tables, row, limit))) {
-    visitCallTree(fold, id, (row) => cancel(fold, row, by, row.id === id));
-    return;
+export function cancelCallTree(fold: Fold, id: string, by: string, reason: CancelReason = "request"): void {
+  const { invocations } = fold.tables;
+  if (inFlight(fold, id) === undefined) return;
+  const fits = fitsInRecord(fold, id, (row, limit) => calleesOf(fold.tables, row, limit));
+  const ahead = cancel(fold, invocations.edit(id), { by, reason }, true);
+  if (!fits) return deferTasks(fold, ahead, { stopped: id, by });
+  const visited = new Set([id]);
+  ahead.reverse();
+  for (let task = ahead.pop(); task !== undefined; task = ahead.pop()) {
+    if (visited.has(task.subject)) continue;
+    // A shared callee is considered for each call with a rule, because only the last of them cancels it.
+    if (task.number === 0) visited.add(task.subject);
+    fold.budget -= 1;
+    for (const next of runCancelTask(fold, task, { by }).reverse()) ahead.push(next);
   }
-  const callees = cancel(fold, fold.tables.invocations.edit(id), by, true);
-  deferTasks(fold, stopTasks("cancel", id, callees), { stopped: id, by });
-}
-
-/** Runs a `cancel` task. */
-export function cancelCallee(fold: Fold, stack: TaskStack, id: string, by: string): void {
-  const known = fold.tables.invocations.get(id);
-  if (known === undefined || known.status === "completed") return;
-  const callees = cancel(fold, fold.tables.invocations.edit(id), by, false);
-  pushTasks(fold, stack, stopTasks("cancel", id, callees), { stopped: id, by });
 }
 
 /**
- * Cancels one invocation, and returns the callees to cancel. They are listed in the record that delivers the signal, so they
+ * Cancels one call, even a cleanup call. If its callee is shared or detached, the callee continues and the call fails. `reason`
+ * applies to the callee, but not to its descendants.
+ */
+export function cancelCall(fold: Fold, caller: Invocation, completionId: number, reason: CancelReason): void {
+  const task = isPendingCall(fold.tables, caller, completionId)
+    ? markCancelled(caller, completionId)
+    : undefined;
+  if (task !== undefined && !forwardTask(fold, task, { reason })) cancelLocalCallee(fold, task, reason);
+}
+
+export function cancelLocalCallee(fold: Fold, task: Task, reason: CancelReason): void {
+  if (reachesCallee(fold, task, reason)) cancelCallTree(fold, task.subject, "", reason);
+}
+
+/** Runs a `cancel` task. */
+export function cancelCallee(fold: Fold, stack: TaskStack, task: Task, context: DirectContext): void {
+  pushTasks(fold, stack, runCancelTask(fold, task, context), { stopped: task.subject, by: context.by ?? "" });
+}
+
+export function reasonOfTask({ number }: Task): CancelReason {
+  return number === 0 ? "request" : "caller";
+}
+
+function runCancelTask(
+  fold: Fold,
+  task: Task,
+  { by = "", reason = reasonOfTask(task) }: DirectContext,
+): Task[] {
+  if (!reachesCallee(fold, task, reason)) return [];
+  return cancel(fold, fold.tables.invocations.edit(task.subject), { by, reason }, false);
+}
+
+/** Returns true if the subject of a task must be cancelled. If the subject is spared, its call is released instead. */
+function reachesCallee(fold: Fold, task: Task, reason: CancelReason): boolean {
+  const callee = inFlight(fold, task.subject);
+  if (callee === undefined) return false;
+  if (task.number === 0) return true;
+  if (!isSpared(fold.tables, callee, task)) return callee.cancelledInAttempt === 0 || hasGoneOn(fold, callee);
+  releaseCall(fold, task, reason);
+  return false;
+}
+
+function inFlight({ tables }: Fold, id: string): Readonly<Invocation> | undefined {
+  const row = tables.invocations.get(id);
+  return row?.status === "completed" ? undefined : row;
+}
+
+type Cause = { readonly by: string; readonly reason: CancelReason };
+
+/**
+ * Cancels one invocation, and returns the tasks for its callees. They are listed in the record that delivers the signal, so they
  * never include the calls of the handler's cleanup.
  */
-function cancel(fold: Fold, row: Invocation, by: string, isRoot: boolean): string[] {
+function cancel(fold: Fold, row: Invocation, { by, reason }: Cause, isRoot: boolean): Task[] {
+  if (reason !== "request" && row.cancelledInAttempt === 0) setExtras(row, { cancelReason: reason });
   if (isUnreached(row)) {
     // A restart can have callees before its first attempt.
-    const callees = isSeventhEdition(fold.tables.settings) ? calleesOf(fold.tables, row) : [];
-    completeInvocation(fold, row, { kind: "failure", failure: CANCELLED });
+    const callees = isSeventhEdition(fold.tables.settings) ? propagateCancel(fold.tables, row) : [];
+    completeInvocation(fold, row, cancelledResult(row.extras?.cancelReason ?? "request"));
     return callees;
   }
   deliverPending(fold, row.id);
@@ -64,8 +117,8 @@ function cancel(fold: Fold, row: Invocation, by: string, isRoot: boolean): strin
   const message = isRepeated ? cancelRepeatedMessage(settings) : cancelRequestedMessage(settings);
   addEvent(row, newEvent(fold, row, "cancel-requested", "cancelled", message));
   // Deliver first, because delivery can start an attempt, and that attempt's SDK determines who cancels the callees.
-  if (!isRepeated) deliverCancel(fold, row);
+  if (!isRepeated) deliverCancel(fold, row, reason);
   else if (isRoot && usesRestateSdk(row)) holdCancel(fold, row);
   if (row.status === "backing-off" || row.status === "paused") startAttempt(fold, row);
-  return isRepeated || cancelsCallees(fold, row) ? [] : calleesOf(fold.tables, row);
+  return isRepeated || cancelsCallees(fold, row) ? [] : propagateCancel(fold.tables, row);
 }

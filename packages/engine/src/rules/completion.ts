@@ -8,6 +8,7 @@ import { objectKeyOf } from "../tables/tables.ts";
 import type { Task } from "../task-rows.ts";
 import { leaveGroup } from "./call-groups.ts";
 import { deliverToAll } from "./deliveries.ts";
+import { clearEnding } from "./ending-state.ts";
 import { removeEventWaiter } from "./event-waits.ts";
 import { startFailureHandler } from "./failure-handlers.ts";
 import { enterStatus, setExtras, type Fold } from "./fold.ts";
@@ -88,6 +89,7 @@ function stopWaiting(fold: Fold, row: Invocation): void {
   row.timer = "";
   row.nextRetryAt = 0;
   clearExpiry(fold, row);
+  if (row.extras?.ending !== undefined) clearEnding(fold, row);
   // An operation whose result was about to be delivered is no longer in a waiter list.
   for (const { task } of fold.tables.tasks.withdrawAll(row.id))
     if (isDelivery(task)) row.open.delete(task.number);
@@ -106,6 +108,7 @@ function closeOperations(fold: Fold, row: Invocation): void {
       if (!promises.has(detail)) promises.set(detail, []);
       promises.get(detail)?.push(number);
     }
+    if (kind === "end-calls") return;
     // The reply to a request removes its waiter.
     if (kind === "promise" || kind === "run" || kind === "remote" || isUnconfirmed(operation)) return;
     const subject = kind === "sleep" || kind === "event" ? timer : detail;

@@ -9,6 +9,7 @@ import { completeInvocation } from "./completion.ts";
 import { deadlockFailure } from "./deadlock.ts";
 import { deliverResult } from "./deliveries.ts";
 import type { Fold } from "./fold.ts";
+import { releaseFirstCancelled } from "./release-call.ts";
 import { continueLater, spend } from "./slices.ts";
 import { isDelivery } from "./tasks.ts";
 import { advance, isIntact, newSearch, usesHoldfastSdk, waitsFor } from "./wait-search.ts";
@@ -30,8 +31,8 @@ function continueSearch(fold: Fold, row: DeadlockSearchRow): boolean {
   row.search ??= newSearch(row.target, row.caller, !usesHoldfastSdk(tables.invocations.get(row.caller)));
   const chain = advance(tables, row.search, fold, (each) => waitsFor(tables, each));
   if (typeof chain === "string") return chain === "none";
-  if (!isIntact(tables, chain)) {
-    // A wait ended between slices. Start again, because there may be another chain.
+  if (!isIntact(tables, chain) || releaseFirstCancelled(fold, chain)) {
+    // A wait of the chain has ended. Start again, because there may be another chain.
     delete row.search;
     return false;
   }

@@ -12,13 +12,16 @@ import type { NewWait } from "../task-rows.ts";
 import type { Fold } from "./fold.ts";
 import { isFull, slotsOf, waitsForSlotOf } from "./limit-buckets.ts";
 import { isSlotWanted } from "./limit-permits.ts";
-import { continueLater } from "./slices.ts";
+import { releaseFirstCancelled } from "./release-call.ts";
+import { continueLater, spend } from "./slices.ts";
 import { findChain, needsLock, searchForward, usesHoldfastSdk, waitsFor } from "./wait-search.ts";
 
 /**
  * Returns a failure if waiting for `target` would make `caller` wait for itself, through any number of calls, attaches and
  * locks. A cycle that consists only of Restate SDK handlers is allowed, for two reasons. Restate itself lets such handlers
  * wait, and their code would mistake a failure with code 409 for a cancellation.
+ *
+ * A cycle through a cancelled call is not a deadlock. That call is released instead.
  *
  * A search that exceeds the record's budget returns no failure, and continues in `deadlock-slices.ts`.
  */
@@ -29,7 +32,10 @@ export function findDeadlock(
   wait: Omit<NewWait, "caller" | "target">,
 ): Failure | undefined {
   const { tables } = fold;
-  const chain = findChain(fold, { from: target, to: caller.id, mustPassOurs: !usesHoldfastSdk(caller) });
+  const question = { from: target, to: caller.id, mustPassOurs: !usesHoldfastSdk(caller) };
+  let chain = findChain(fold, question);
+  while (typeof chain !== "string" && releaseFirstCancelled(fold, chain))
+    chain = spend(fold) ? findChain(fold, question) : "unfinished";
   if (chain === "none") return undefined;
   if (chain !== "unfinished") return deadlockFailure(tables, chain, wait.kind);
   if (!tables.deadlocks.hasSearches) continueLater(fold, "deadlock", "");

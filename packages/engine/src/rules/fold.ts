@@ -30,7 +30,7 @@ export type Fold = {
   /** The units of work that the record being applied has left. See `slices.ts`. */
   budget: number;
   /** Set while a handler's call is being submitted, at which point the caller is not yet a waiter of the callee. */
-  newCall?: { readonly caller: string; readonly callee: string } | undefined;
+  newCall?: { readonly caller: string; readonly callee: string; readonly isCleanup: boolean } | undefined;
   /** The number of invocations that the record being applied has added to the backlog. */
   backlogged: number;
   /** The id of the invocation that is being started from the backlog, or "". It has precedence over the waiting ones. */

@@ -6,7 +6,7 @@
  * still accepts in-flight steps and their results, and the invocation pauses after those steps. An invocation that is
  * cleaning up has higher limits, so that the cleanup can finish.
  */
-import { isUndoName } from "@holdfast/protocol";
+import { isUndoName, MessageType, type Message } from "@holdfast/protocol";
 
 import { isFifthEdition, type FoldSettings } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
@@ -28,15 +28,34 @@ export function mayBeFull(settings: FoldSettings, row: Readonly<Invocation>, byt
 }
 
 /**
- * Returns the limits that apply. `step` is the name of a step that is about to start. A cleanup gets twice the limits,
+ * Returns the limits that apply. `next` is the command that is about to be added. A cleanup gets twice the limits,
  * because undoing work takes as many entries as doing it.
  */
-export function limitsOf(settings: FoldSettings, row: Readonly<Invocation>, step = ""): JournalLimits {
-  const limits = { entries: settings.journalEntriesMax, bytes: settings.journalBytesMax };
-  const cleansUp = row.cancelledInAttempt > 0 || isUndoName(step) || openSteps(row).some(isUndoName);
-  if (!cleansUp || !isFifthEdition(settings)) return limits;
-  const { entries, bytes } = withMargin(limits);
+export function limitsOf(settings: FoldSettings, row: Readonly<Invocation>, next?: Message): JournalLimits {
+  const cleansUp =
+    row.cancelledInAttempt > 0 ||
+    row.extras?.ending !== undefined ||
+    beginsCleanup(next) ||
+    openSteps(row).some(isUndoName);
+  return cleansUp ? cleanupLimits(settings) : baseLimits(settings);
+}
+
+function baseLimits(settings: FoldSettings): JournalLimits {
+  return { entries: settings.journalEntriesMax, bytes: settings.journalBytesMax };
+}
+
+export function cleanupLimits(settings: FoldSettings): JournalLimits {
+  if (!isFifthEdition(settings)) return baseLimits(settings);
+  const { entries, bytes } = withMargin(baseLimits(settings));
   return { entries: 2 * entries, bytes: 2 * bytes };
+}
+
+function beginsCleanup(command: Message | undefined): boolean {
+  if (command?.type === MessageType.Run) return isUndoName(command.name ?? "");
+  return (
+    command?.type === MessageType.EndCalls ||
+    (command?.type === MessageType.CancelCalls && command.call === 0)
+  );
 }
 
 export function withMargin({ entries, bytes }: JournalLimits): JournalLimits {

@@ -13,6 +13,7 @@ import {
 import { assert } from "../assert.ts";
 import type { AwaitingSet, Invocation, JournalEntry, OpenOperation } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
+import { closeWait, countEndedCall } from "./ending-state.ts";
 import type { Fold } from "./fold.ts";
 import { startAttempt } from "./next-attempt.ts";
 import { stepCause } from "./step-cause.ts";
@@ -60,6 +61,15 @@ export function notify(fold: Fold, row: Invocation, notification: Notification, 
   } else if (isAwaited(row, notification)) {
     startAttempt(fold, row);
   }
+  if (notification.type === MessageType.CallCompletion && countEndedCall(row)) endWait(fold, row);
+}
+
+/** Ends the wait of a failed invocation for its callees. */
+export function endWait(fold: Fold, row: Invocation): void {
+  const completionId = closeWait(fold, row);
+  if (completionId === undefined) return;
+  row.open.delete(completionId);
+  answer(fold, row, MessageType.EndCallsCompletion, completionId, { kind: "void" });
 }
 
 function isAwaited(row: Invocation, notification: Notification): boolean {

@@ -3,6 +3,7 @@ import { assert } from "../assert.ts";
 import type { Invocation } from "../rows.ts";
 import { runAttempt } from "./attempt-start.ts";
 import { isInBacklog, joinBacklog, mustJoinBacklog } from "./backlog.ts";
+import { suspendFailed } from "./ending-state.ts";
 import { enterStatus, type Fold } from "./fold.ts";
 import { isOverdue, passLimits } from "./limit-turns.ts";
 import { closeExecutions } from "./streams.ts";
@@ -17,6 +18,7 @@ import { followReplacement } from "./unreached.ts";
 export function startAttempt(fold: Fold, row: Invocation): void {
   assert(row.status !== "completed", `attempt of the completed invocation ${row.id}`);
   if (isInBacklog(row)) return;
+  if (row.extras?.ending?.failure !== undefined) return suspendFailed(fold, row);
   // An operator action can replace a running attempt.
   if (row.status === "running") closeExecutions(fold, row, "withdrawn");
   if (row.timer !== "") clearTimer(fold, row.timer);

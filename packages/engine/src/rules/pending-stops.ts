@@ -3,9 +3,10 @@
  * not start an attempt, and it cannot protect its callees by completing first. Its new callees do not start either, so a
  * runaway recursion cannot outpace the traversal.
  */
-import type { Invocation } from "../rows.ts";
+import type { Invocation, Waiter } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 import type { Task } from "../task-rows.ts";
+import { isSpared, propagateCancel } from "./call-ownership.ts";
 import { calleesOf, stopTasks } from "./call-tree.ts";
 import { enterStatus, type Fold } from "./fold.ts";
 import { createdTasks, isCreatedBy, journalSubject } from "./restate-kill.ts";
@@ -23,25 +24,24 @@ type Stop = "cancel" | "kill";
 /** `passesCancel` is true if a cancellation of the ancestor would reach the invocation at which the search started. */
 type Ancestor = { readonly row: Readonly<Invocation>; readonly passesCancel: boolean };
 
-/** Returns the stop for which the invocation itself has a task. A kill takes precedence. */
-export function directStop({ tasks }: Tables, row: Readonly<Invocation>): Stop | undefined {
-  let stop: Stop | undefined;
-  for (const { task } of tasks.of(row.id)) {
-    if (task.kind === "kill" || (task.kind === "kill-created" && isCreatedBy(row, task.source)))
-      return "kill";
-    if (task.kind === "cancel") stop = "cancel";
+/** Returns the task that will stop the invocation itself. A kill takes precedence. */
+export function directStop(tables: Tables, row: Readonly<Invocation>): Task | undefined {
+  let stop: Task | undefined;
+  for (const { task } of tables.tasks.of(row.id)) {
+    if (task.kind === "kill" || (task.kind === "kill-created" && isCreatedBy(row, task.source))) return task;
+    if (task.kind === "cancel" && (task.number === 0 || !isSpared(tables, row, task))) stop = task;
   }
   return stop;
 }
 
 /**
- * Returns the stop that will reach an in-flight invocation, or "unknown" if it has too many ancestors to tell. `caller` is
- * the invocation whose call is creating `start`, and which is not among its waiters yet.
+ * Returns the stop that will reach an in-flight invocation, or "unknown" if it has too many ancestors to tell. `newCall` is
+ * the call that is creating `start`, and which is not among its waiters yet.
  */
 export function pendingStop(
   tables: Tables,
   start: Readonly<Invocation>,
-  caller?: string,
+  newCall?: Fold["newCall"],
 ): Stop | "unknown" | undefined {
   if (!tables.tasks.hasStops) return undefined;
   let stop: "cancel" | "unknown" | undefined;
@@ -57,20 +57,29 @@ export function pendingStop(
     const row = tables.invocations.get(id);
     if (row !== undefined) ancestors.push({ row, passesCancel: passesCancel && forwardsCancel(row) });
   };
-  if (caller !== undefined) add(caller, true);
+  if (newCall !== undefined) add(newCall.caller, !newCall.isCleanup);
   for (const { row, passesCancel } of ancestors) {
-    const direct = directStop(tables, row);
-    if (direct === "kill") return direct;
+    const direct = directStop(tables, row)?.kind;
+    if (direct === "kill" || direct === "kill-created") return "kill";
     if (direct === "cancel" && passesCancel) stop = direct;
     // Only the oldest waiters are considered. The caller that created an invocation is the first.
-    for (const { kind, id } of currentWaiters(tables, row).slice(0, ANCESTORS_MAX))
-      if (kind === "call") add(id, passesCancel);
+    for (const waiter of currentWaiters(tables, row).slice(0, ANCESTORS_MAX))
+      if (waiter.kind === "call") add(waiter.id, passesCancel && carriesCancel(tables, row, waiter));
     const creator = seen.has(row.source.id) ? undefined : restateCreator(tables, row);
     if (creator === undefined) continue;
     if (creator.status !== "completed") add(creator.id, false);
     else if (tables.tasks.of(journalSubject(creator.id)).length > 0) return "kill";
   }
   return stop;
+}
+
+/** Returns true if the cancellation of a caller would cancel the callee. */
+function carriesCancel(tables: Tables, callee: Readonly<Invocation>, { id, completionId }: Waiter): boolean {
+  const mode = tables.invocations.get(id)?.open.get(completionId)?.mode;
+  return (
+    mode === undefined ||
+    (mode !== "cleanup" && !isSpared(tables, callee, { source: id, number: completionId }))
+  );
 }
 
 function forwardsCancel(row: Readonly<Invocation>): boolean {
@@ -93,11 +102,7 @@ function restateCreator(
  * lock and its slots, because releasing them would pass them along the whole queue in one record.
  */
 export function postponeForStop(fold: Fold, row: Invocation): boolean {
-  const stop = pendingStop(
-    fold.tables,
-    row,
-    fold.newCall?.callee === row.id ? fold.newCall.caller : undefined,
-  );
+  const stop = pendingStop(fold.tables, row, fold.newCall?.callee === row.id ? fold.newCall : undefined);
   // If the answer is unknown, postpone only a call that was queued or delayed, so that unrelated deep recursion continues.
   if (stop === undefined || (stop === "unknown" && (row.attempt > 0 || row.createdAt === fold.at)))
     return false;
@@ -108,13 +113,13 @@ export function postponeForStop(fold: Fold, row: Invocation): boolean {
 }
 
 /** Passes a pending stop to the callees of an invocation that is completing before the stop has reached it. */
-export function forwardPendingStop(fold: Fold, row: Readonly<Invocation>): void {
+export function forwardPendingStop(fold: Fold, row: Invocation): void {
   const { tables } = fold;
   if (row.open.size === 0 && !usesRestateSdk(row)) return;
   const stop = pendingStop(tables, row);
   if (stop === "kill") deferTasks(fold, killTasks(tables, row), { stopped: row.id });
   else if (stop === "cancel" && forwardsCancel(row))
-    deferTasks(fold, stopTasks("cancel", row.id, calleesOf(tables, row)), { stopped: row.id });
+    deferTasks(fold, propagateCancel(tables, row), { stopped: row.id });
 }
 
 /** Returns the tasks that propagate the kill of an invocation. */

@@ -7,17 +7,17 @@
 import type { Invocation, OpenOperation } from "../rows.ts";
 import { aliasKey } from "../tables/partition-tables.ts";
 import type { Tables } from "../tables/tables.ts";
-import type { Task, TaskContext } from "../task-rows.ts";
+import type { DirectContext, Task } from "../task-rows.ts";
 import { setExtras, type Fold } from "./fold.ts";
 import { sendMessage } from "./partition-outbox.ts";
 import { isDelivery, isStop } from "./tasks.ts";
 
 /** Returns false if the subject belongs to this partition, in which case the caller must run the task. */
-export function forwardTask(fold: Fold, task: Task, { by, result }: TaskContext): boolean {
+export function forwardTask(fold: Fold, task: Task, { by, reason, result }: DirectContext): boolean {
   const owner = fold.tables.partitions.remoteOwnerOf(task.subject);
   if (owner === undefined) return false;
   if (task.kind !== "leave" || mayLeave(fold.tables, task))
-    sendMessage(fold, owner, { kind: "task", task, by, result });
+    sendMessage(fold, owner, { kind: "task", task, by, reason, result });
   return true;
 }
 

@@ -1,6 +1,6 @@
 /** Runs one slice of a stack of tasks. */
 import { must, unreachable } from "../assert.ts";
-import type { Task, TaskContext } from "../task-rows.ts";
+import type { DirectContext, Task } from "../task-rows.ts";
 import { cancelCallee } from "./cancel-tree.ts";
 import { deliverResult } from "./deliveries.ts";
 import { removeEventWaiter } from "./event-waits.ts";
@@ -11,6 +11,7 @@ import { readCreated } from "./restate-kill.ts";
 import { spend } from "./slices.ts";
 import { isStop, pushTasks, scheduleStack, type TaskStack } from "./tasks.ts";
 import { clearTimer } from "./timers.ts";
+import { startProbe } from "./wait-probe.ts";
 import { leaveWaiters } from "./waiters.ts";
 
 /** A page is deleted only after the pages above it, so `isPropagating` is true until the whole subtree has been visited. */
@@ -26,11 +27,13 @@ export function runTasks(fold: Fold, top: string): void {
   scheduleStack(fold, stack);
 }
 
-export function runTask(fold: Fold, stack: TaskStack, task: Task, context: TaskContext): void {
+export function runTask(fold: Fold, stack: TaskStack, task: Task, context: DirectContext): void {
   if ((isStop(task) || task.kind === "leave") && forwardTask(fold, task, context)) return;
   switch (task.kind) {
     case "cancel":
-      return cancelCallee(fold, stack, task.subject, context.by ?? "");
+      return cancelCallee(fold, stack, task, context);
+    case "probe":
+      return startProbe(fold, task);
     case "kill":
     case "kill-created":
       return killCallee(fold, stack, task);

@@ -1,9 +1,9 @@
 /** Records the results of applying handlers' schemas to values. The schemas themselves run in the SDK. */
-import { MessageType, SCHEMA_SIGNAL, UNDO_PREFIX, type ProposeSchemaNoteMessage } from "@holdfast/protocol";
+import { MessageType, SCHEMA_SIGNAL, type ProposeSchemaNoteMessage } from "@holdfast/protocol";
 
 import type { Invocation } from "../rows.ts";
 import type { Fold, Refusal } from "./fold.ts";
-import { journalTooLong, limitsOf, withMargin } from "./journal-limits.ts";
+import { cleanupLimits, journalTooLong, withMargin } from "./journal-limits.ts";
 import { noteSignal, notify } from "./journal.ts";
 
 /**
@@ -17,7 +17,7 @@ export function recordSchemaNote(
   { note, result }: ProposeSchemaNoteMessage,
 ): Refusal | undefined {
   const { settings } = fold.tables;
-  const { entries, bytes } = withMargin(limitsOf(settings, row, UNDO_PREFIX));
+  const { entries, bytes } = withMargin(cleanupLimits(settings));
   if (row.journalLength >= entries || row.journalBytes >= bytes) return journalTooLong(settings, row);
   const signal = { type: MessageType.Signal, index: SCHEMA_SIGNAL, note, result } as const;
   noteSignal(row, signal);

@@ -5,7 +5,7 @@ import { isSecondEdition, isFifthEdition } from "../limits.ts";
 import type { Invocation, Target } from "../rows.ts";
 import { objectKeyOf, type Tables } from "../tables/tables.ts";
 import { begin } from "./admission.ts";
-import { cancelCallTree } from "./cancel-tree.ts";
+import { cancelCallTree, reasonOfTask } from "./cancel-tree.ts";
 import { forgetInvocation } from "./completion.ts";
 import { isBlockedBy } from "./deadlock.ts";
 import { setExtras, type Fold, type Refusal } from "./fold.ts";
@@ -105,8 +105,9 @@ function stopUnstarted(fold: Fold, submission: Submission): void {
   const { source } = submission;
   const sender = source.kind === "invocation" ? tables.invocations.get(source.id) : undefined;
   if (sender !== undefined && pendingStop(tables, sender) === "kill") return;
-  if (pendingStop(tables, row) === "kill") killAhead(fold, row);
-  else if (directStop(tables, row) === "cancel") cancelCallTree(fold, row.id, "");
+  if (pendingStop(tables, row) === "kill") return killAhead(fold, row);
+  const stop = directStop(tables, row);
+  if (stop?.kind === "cancel") cancelCallTree(fold, row.id, "", reasonOfTask(stop));
 }
 
 /**

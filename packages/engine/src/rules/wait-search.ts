@@ -8,6 +8,7 @@ import { DEADLOCK_SEARCH_MAX } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
 import { inboxKey, objectKeyOf, type Tables } from "../tables/tables.ts";
 import type { SearchStep, WaitSearch } from "../task-rows.ts";
+import { waitsThrough } from "./call-ownership.ts";
 import type { Fold } from "./fold.ts";
 import { usesRestateSdk } from "./restate.ts";
 import { awaitedBy, currentWaiters } from "./waiters.ts";
@@ -127,7 +128,10 @@ export function isIntact(tables: Tables, chain: readonly string[]): boolean {
   return chain.every((id, at) => {
     const next = chain[at + 1];
     const row = tables.invocations.get(id);
-    return row !== undefined && (next === undefined || waitsFor(tables, row).includes(next));
+    if (row === undefined || next === undefined) return row !== undefined;
+    // The first waiter usually proves the wait, so the calls of a large fan-out need not be listed.
+    const first = needsLock(row) ? undefined : tables.invocations.get(next)?.waiters[0];
+    return (first !== undefined && waitsThrough(row, first, next)) || waitsFor(tables, row).includes(next);
   });
 }
 
@@ -144,7 +148,7 @@ export function usesHoldfastSdk(row: Readonly<Invocation> | undefined): boolean 
  * or attached to.
  */
 export function waitsFor(tables: Tables, row: Readonly<Invocation>): string[] {
-  if (!needsLock(row)) return awaitedBy(tables, row, true);
+  if (!needsLock(row)) return awaitedBy(tables, row, row.extras?.ending === undefined);
   const holder = tables.objects.get(objectKeyOf(row.target))?.holder;
   return holder === undefined ? [] : [holder];
 }

@@ -30,7 +30,11 @@ export function reasonOf(
   return REASON_OF_STATUS[row.status] ?? reasonOfWait(row, awaiting);
 }
 
-function reasonOfWait({ open, status }: Readonly<Invocation>, awaiting: AwaitingSet | undefined): WaitReason {
+function reasonOfWait(
+  { open, status, extras }: Readonly<Invocation>,
+  awaiting: AwaitingSet | undefined,
+): WaitReason {
+  if (extras?.ending?.failure !== undefined) return "call";
   let first: OpenOperation | undefined;
   if (awaiting === undefined) for (const operation of open.values()) first = firstOf(first, operation);
   else for (const id of awaiting.completions) first = firstOf(first, open.get(id));
@@ -62,6 +66,7 @@ function reasonOfOperation({ kind, failures }: OpenOperation): WaitReason {
     case "call":
     case "attach":
     case "remote":
+    case "end-calls":
       return "call";
     case "sleep":
       return "timer";

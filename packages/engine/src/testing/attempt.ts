@@ -4,6 +4,7 @@ import {
   ErrorBehavior,
   flowOf,
   MessageType,
+  type CommandMeta,
   type ErrorMessage,
   type Failure,
   type FlowControl,
@@ -29,6 +30,7 @@ export interface AttemptHost {
 
 export type CallOptions = FlowControl & {
   readonly as?: string;
+  readonly meta?: CommandMeta;
   readonly input?: string;
   readonly idempotencyKey?: string;
 };
@@ -118,6 +120,7 @@ export class Attempt {
     this.#issue(
       {
         type: MessageType.Call,
+        ...options.meta,
         ...target,
         parameter: input,
         headers: [],

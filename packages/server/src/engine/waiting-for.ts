@@ -8,6 +8,7 @@ import {
   ENGINE_CRASHED,
   ENGINE_RESTARTED,
   isInBacklog,
+  isWaitingForCallees,
   newestFailure,
   objectKeyOf,
   reasonOf,
@@ -255,6 +256,7 @@ function awaitedWaits(
   awaiting: AwaitingSet | undefined,
 ): readonly Wait[] {
   if (awaiting === undefined) return [];
+  if (isWaitingForCallees(row)) return calleeWaits(row, now);
   const open = awaiting.completions
     .flatMap((completionId) => row.open.get(completionId) ?? [])
     .toSorted((a, b) => b.since - a.since || Number(a.kind === "sleep") - Number(b.kind === "sleep"));
@@ -265,6 +267,23 @@ function awaitedWaits(
     ...signalWaits(row, awaiting, now),
     ...open.slice(newest.length).map((operation) => operationWait(operation, now)),
   ];
+}
+
+/** A failed invocation waits only for its cancelled callees. */
+function calleeWaits({ open, extras }: Readonly<Invocation>, now: number): Wait[] {
+  const since = extras?.ending?.since ?? now;
+  return [...open.values()]
+    .filter(({ kind }) => kind === "call")
+    .map(({ detail: id }) => ({
+      info: {
+        kind: "call",
+        detail: `the end of the cancelled callee ${id}`,
+        since: iso(since),
+        invocationId: id,
+      },
+      sentence: (tables) =>
+        `stopping, waiting for its cancelled callee ${calleeName(tables, id)} to end (${lasted(since, now)} so far)`,
+    }));
 }
 
 function operationWait(operation: OpenOperation, now: number): Wait {
@@ -293,6 +312,8 @@ function operationWait(operation: OpenOperation, now: number): Wait {
         sentence: (tables) => `waiting for the result of ${calleeName(tables, detail)}${attached} ${long}`,
       };
     }
+    case "end-calls":
+      return { info: { kind: "call", detail: "its cancelled calls", since }, sentence: "has failed" };
     case "remote":
       return {
         info: { kind: "call", detail: "a reply from another partition", since },

@@ -2,7 +2,7 @@
  * Finds attempts that hold a concurrency slot while their handler is waiting for an invocation that needs the same slot.
  * Suspending releases the slot, so such an attempt is asked to suspend before its inactivity timeout.
  */
-import { occupiesAwaitedSlot, type SearchBudget, type Tables } from "@holdfast/engine";
+import { isWaitingForCallees, occupiesAwaitedSlot, type SearchBudget, type Tables } from "@holdfast/engine";
 
 /** The idle time after which such a handler is asked to suspend, in ms. This is longer than an intercontinental round trip. */
 export const AWAITED_SLOT_SILENCE_MS = 250;
@@ -16,6 +16,8 @@ export const WAITERS_SEEN_MAX = 1_000;
 export function silenceAllowedMs(tables: Tables, id: string, budget: SearchBudget): number {
   const row = tables.invocations.get(id);
   if (row === undefined || !row.hasSlot) return Number.POSITIVE_INFINITY;
-  for (const { kind } of row.open.values()) if (kind === "run") return Number.POSITIVE_INFINITY;
+  // The open steps of a failed handler were abandoned.
+  if (!isWaitingForCallees(row))
+    for (const { kind } of row.open.values()) if (kind === "run") return Number.POSITIVE_INFINITY;
   return occupiesAwaitedSlot(tables, row, budget) ? AWAITED_SLOT_SILENCE_MS : Number.POSITIVE_INFINITY;
 }

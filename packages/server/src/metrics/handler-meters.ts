@@ -333,6 +333,6 @@ function eventOf({ awaiting, open }: Readonly<Invocation>): EventKind {
   if (only === undefined) return "signal";
   const kind = open.get(only)?.kind;
   if (kind === "event") return "signal";
-  if (kind === "remote") return "call";
+  if (kind === "remote" || kind === "end-calls") return "call";
   return kind === "run" ? "step" : (kind ?? "any");
 }

@@ -28,6 +28,7 @@ import {
   type SuspensionMessage,
 } from "@holdfast/protocol";
 
+import { failAfterCallees } from "./callees.ts";
 import { applyCommand, type RecordFacts } from "./commands.ts";
 import { killEarly } from "./deferred-stops.ts";
 import { hasOpenStep, isOverfull } from "./journal-limits.ts";
@@ -216,8 +217,7 @@ const PROTOCOL_CODES: ReadonlyMap<number, string> = new Map([
 function failed(state: ModelState, invocation: ModelInvocation, message: ErrorMessage): void {
   const isStatus = message.code >= 400 && message.code <= 599;
   const failure: Failure = { code: isStatus ? message.code : 500, message: message.message };
-  if (message.behavior === ErrorBehavior.Fail)
-    return complete(state, invocation, { kind: "failure", failure });
+  if (message.behavior === ErrorBehavior.Fail) return failAfterCallees(state, invocation, failure);
   const code = PROTOCOL_CODES.get(message.code) ?? "handler-error";
   const as = message.behavior === ErrorBehavior.Pause ? "pause" : "counted";
   const { awaiting, nextRetryDelayMs: delayMs } = message;

@@ -24,6 +24,8 @@ import {
 } from "@holdfast/protocol";
 
 import { becomeDue } from "./admission.ts";
+import { markCancelled, waitedFor } from "./call-state.ts";
+import { breakChain, cancelCall } from "./callees.ts";
 import { stopUnstarted } from "./deferred-stops.ts";
 import { inheritedCall, useUp } from "./inheritance.ts";
 import { entryOf, openOf } from "./journal.ts";
@@ -81,7 +83,10 @@ function submitCall(
   const flow = { ...(scope === undefined ? {} : { scope }), ...(limitKey === undefined ? {} : { limitKey }) };
   const target = { service, handler, key, kind, ...flow };
   if (idempotencyKey === "") throw new Refused("idempotency-key-invalid");
-  const isCancelled = precedesCancel(caller, command);
+  const hasRule = command.cancellation !== undefined;
+  const isCleanup = hasRule && command.isCleanup === true;
+  const isSent = command.type === MessageType.OneWayCall && (idempotencyKey !== undefined || kind === "run");
+  const isCancelled = !isCleanup && precedesCancel(caller, command);
   const startAt =
     command.type === MessageType.OneWayCall ? command.invokeAt : isCancelled ? state.now + 1 : 0;
   const inputHash = idempotencyKey === undefined ? hashBytes(parameter) : hashJson(parameter);
@@ -94,9 +99,9 @@ function submitCall(
   const to = remoteOwnerOf(state, id);
   if (to !== undefined) {
     record();
-    const extras = { ...(queueing && { queueing }), ...originOf(state, caller) };
-    const details = { bytes: encodeMessage(input), isCancelled: isCancelled || undefined, extras };
-    const message = { kind: "invoke", ...submission, ...details } as const;
+    const extras = { ...(queueing && { queueing }), ...(isSent && { isSent }), ...originOf(state, caller) };
+    const details = { bytes: encodeMessage(input), ...(isCancelled && cancelRemote(caller, command)) };
+    const message = { kind: "invoke", ...submission, ...details, extras } as const;
     return sendRequest(state, caller, { to, ...operationsOf(command) }, message);
   }
   const earlier = inheritedCall(caller, command);
@@ -109,9 +114,10 @@ function submitCall(
     requirePlace(state, target, (holder) => closesCircle(state, caller, holder));
   const journal = [entryOf(input, 0, { cause: schemaStamp(state, target) })];
   useUp(caller, earlier);
-  if (command.type === MessageType.Call) state.newCall = { caller: caller.id, callee: id };
+  if (command.type === MessageType.Call) state.newCall = { caller: caller.id, callee: id, isCleanup };
   const callee = known ?? submit(state, { ...submission, journal, inherited: earlier?.inherited, queueing });
   state.newCall = undefined;
+  if (known === undefined) callee.isSent = isSent;
   // Record the command after submitting the call. If the new call superseded or cancelled other calls, their notifications
   // precede the command in the journal, like any notification that arrives while a command is in transit.
   record();
@@ -120,7 +126,7 @@ function submitCall(
   const { completionId } = command;
   if (known === undefined) {
     waitFor(state, caller, completionId, callee);
-    if (callee.status === "queued" && closesCircle(state, caller, callee))
+    if (callee.status === "queued" && isDeadlock(state, caller, callee))
       complete(state, callee, engineFailure(409, "deadlock"));
   } else if (joined !== undefined) {
     waitFor(state, caller, completionId, joined);
@@ -130,7 +136,15 @@ function submitCall(
     if (conflict === undefined) waitForKnown(state, caller, completionId, known);
     else answer(state, caller, completionId, conflict);
   }
-  if (isCancelled && openOf(caller).has(completionId)) cancel(state, callee);
+  if (isCancelled && hasRule) cancelCall(state, caller, completionId, "caller");
+  else if (isCancelled && openOf(caller).has(completionId)) cancel(state, callee);
+}
+
+/** Returns the fields of an `invoke` message whose call is already cancelled. */
+function cancelRemote(caller: ModelInvocation, command: Calling) {
+  const hasRule = command.type === MessageType.Call && command.cancellation !== undefined;
+  if (hasRule) markCancelled(caller, command.completionId);
+  return { isCancelled: true, hasRule: hasRule || undefined } as const;
 }
 
 function operationsOf(command: Calling) {
@@ -199,7 +213,7 @@ function waitForKnown(
   completionId: number,
   target: ModelInvocation,
 ): void {
-  if (target.result === undefined && closesCircle(state, caller, target))
+  if (target.result === undefined && isDeadlock(state, caller, target))
     answer(state, caller, completionId, engineFailure(409, "deadlock"));
   else waitFor(state, caller, completionId, target);
 }
@@ -217,33 +231,33 @@ export function waitFor(
   else answer(state, caller, completionId, target.result);
 }
 
+export function closesCircle(state: ModelState, waiter: ModelInvocation, target: ModelInvocation): boolean {
+  return circleOf(state, waiter, target) !== undefined;
+}
+
+/** Breaks the cycles that contain a cancelled call, and returns true if another cycle remains. */
+function isDeadlock(state: ModelState, waiter: ModelInvocation, target: ModelInvocation): boolean {
+  const chain = circleOf(state, waiter, target);
+  return chain !== undefined && (!breakChain(state, chain) || isDeadlock(state, waiter, target));
+}
+
 /**
- * Returns true if waiting for `target` would make `waiter` wait for itself. A cycle counts only if at least one of its
+ * Returns a chain of waits from `target` to `waiter`, if there is one. The resulting cycle counts only if at least one of its
  * handlers does not use a Restate SDK. If all of them use a Restate SDK, they are allowed to wait.
  */
-export function closesCircle(state: ModelState, waiter: ModelInvocation, target: ModelInvocation): boolean {
+function circleOf(state: ModelState, waiter: ModelInvocation, target: ModelInvocation): string[] | undefined {
   const seen = new Set<string>();
-  const todo = [{ id: target.id, isBreakable: usesHoldfastSdk(waiter) }];
+  const todo = [{ id: target.id, isBreakable: usesHoldfastSdk(waiter), chain: [target.id] }];
   for (let one = todo.pop(); one !== undefined; one = todo.pop()) {
     const invocation = state.invocations.get(one.id);
     const isBreakable = one.isBreakable || (invocation !== undefined && usesHoldfastSdk(invocation));
-    if (one.id === waiter.id && isBreakable) return true;
+    if (one.id === waiter.id && isBreakable) return one.chain;
     const visit = `${one.id} ${isBreakable}`;
     if (seen.has(visit) || invocation === undefined || invocation === waiter) continue;
     seen.add(visit);
-    for (const id of waitedFor(state, invocation)) todo.push({ id, isBreakable });
+    for (const id of waitedFor(state, invocation)) todo.push({ id, isBreakable, chain: [...one.chain, id] });
   }
-  return false;
-}
-
-function waitedFor(state: ModelState, invocation: ModelInvocation): string[] {
-  const ids = [...openOf(invocation).keys()].map(
-    (completionId) => invocation.targets.get(completionId) ?? "",
-  );
-  const needsLock = invocation.status === "queued" || invocation.status === "scheduled";
-  if (needsLock && invocation.target.kind === "exclusive")
-    ids.push(state.object(invocation.target).holder ?? "");
-  return ids;
+  return undefined;
 }
 
 function usesHoldfastSdk(invocation: ModelInvocation): boolean {

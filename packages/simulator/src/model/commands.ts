@@ -19,6 +19,8 @@ import {
   type Message,
 } from "@holdfast/protocol";
 
+import { modeOf } from "./call-state.ts";
+import { beginEnding, cancelCalls } from "./callees.ts";
 import { attach, call, isBadKey, moveStart } from "./calls.ts";
 import { emitCommand, requestEvent } from "./events.ts";
 import { hasOpenStep, roomOf } from "./journal-limits.ts";
@@ -64,6 +66,8 @@ export function applyCommand(
   const ids = idsOf(message);
   const open = openOf(invocation);
   if (ids.some((id) => id === 0 || open.has(id)) || new Set(ids).size < ids.length) throw violation();
+  const changesCalls = message.type === MessageType.Call || message.type === MessageType.EndCalls;
+  if (changesCalls && invocation.ending?.isWaiting === true) throw violation();
   const record = (): void => {
     invocation.journal.push(entry);
     madeProgress(invocation);
@@ -136,8 +140,13 @@ function perform(
     case MessageType.RequestEvent:
       return requestEvent(state, invocation, command, record);
     case MessageType.CancelCalls:
+      record();
+      return cancelCalls(state, invocation, (id) =>
+        command.call === 0 ? modeOf(invocation, id) !== "cleanup" : id === command.call,
+      );
     case MessageType.EndCalls:
-      throw new Unacceptable("protocol-violation", true);
+      record();
+      return beginEnding(state, invocation, command.completionId);
     default:
       return accessState(state, invocation, command, record);
   }

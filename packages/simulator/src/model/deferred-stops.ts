@@ -3,20 +3,12 @@
  * record involves an invocation that they have not reached yet (docs/internals/decisions/call-trees.md#records-between-slices).
  */
 
-import { cancel, cancelOnly, hasBegun, killAndPush } from "./lifecycle.ts";
+import { reasonOf } from "./call-state.ts";
+import { probe } from "./callees.ts";
+import { calleeToCancel, cancel, cancelOnly, hasBegun, killAndPush } from "./lifecycle.ts";
 import type { ModelInvocation, ModelState } from "./model-state.ts";
 import type { ModelTask } from "./partition-state.ts";
-import {
-  callersOf,
-  forward,
-  hasTask,
-  pendingStop,
-  push,
-  runLater,
-  stopsOf,
-  withdraw,
-  type Stack,
-} from "./tasks.ts";
+import { callersOf, forward, taskFor, pendingStop, push, runLater, withdraw, type Stack } from "./tasks.ts";
 
 /** Runs the tasks of a stack, including those that they add. */
 export function runStack(state: ModelState, stack: Stack): void {
@@ -24,17 +16,24 @@ export function runStack(state: ModelState, stack: Stack): void {
     const next = state.tasks.findLast((each) => each.stack === stack.name);
     if (next === undefined) return;
     withdraw(state, (each) => each === next);
-    if (!forward(state, next)) runStop(state, stack, next);
+    const { kind, ...call } = next.task;
+    if (kind === "probe") probe(state, { kind: "wait-probe", call, ahead: [call.subject], visited: [] });
+    else if (!forward(state, next)) runStop(state, stack, next);
   }
 }
 
 /** Cancels or kills a local invocation, and adds its callees to the stack. */
-export function runStop(state: ModelState, stack: Stack, { task, by = "" }: Omit<ModelTask, "stack">): void {
+export function runStop(
+  state: ModelState,
+  stack: Stack,
+  { task, by = "", reason = reasonOf(task) }: Omit<ModelTask, "stack">,
+): void {
   const subject = state.invocations.get(task.subject);
   if (subject === undefined || subject.status === "completed") return;
   state.affected.add(subject.id);
   if (task.kind === "kill") killAndPush(state, stack, subject);
-  else push(state, stack, stopsOf("cancel", subject, cancelOnly(state, subject, by, false)), by);
+  else if (calleeToCancel(state, task, reason) !== undefined)
+    push(state, stack, cancelOnly(state, subject, { by, reason }, false), by);
 }
 
 /** Kills an invocation before its task runs. The callers that the same kill would reach are killed first. */
@@ -52,6 +51,7 @@ export function killEarly(state: ModelState, invocation: ModelInvocation): void 
 /** Ends an invocation that has not started and is about to be stopped, so that a new call can use its key. */
 export function stopUnstarted(state: ModelState, invocation: ModelInvocation | undefined): void {
   if (invocation === undefined || invocation.status === "completed" || hasBegun(invocation)) return;
-  if (pendingStop(state, invocation) === "kill") killEarly(state, invocation);
-  else if (hasTask(state, "cancel", invocation)) cancel(state, invocation);
+  if (pendingStop(state, invocation) === "kill") return killEarly(state, invocation);
+  const task = taskFor(state, "cancel", invocation);
+  if (task !== undefined) cancel(state, invocation, "", reasonOf(task));
 }

@@ -9,6 +9,7 @@
 
 import { must, type Layout } from "@holdfast/engine";
 
+import { scheduleProbe } from "./callees.ts";
 import { runStack } from "./deferred-stops.ts";
 import { startAttempt } from "./lifecycle.ts";
 import { linkTo, otherPartitions, remoteOwnerOf, remoteOwnerOfKey } from "./links.ts";
@@ -24,11 +25,14 @@ const SHARED_DOCUMENTS = new Set(["ids-secret", "stream-tokens/secret", "inciden
 export function grow(states: readonly ModelState[], oldCount: number, layout: Layout): void {
   for (let first = 0; first < states.length; first += oldCount) settle(states.slice(first, first + oldCount));
   for (const [partition, state] of states.entries()) {
+    const wasSingle = state.placement === undefined;
     state.placement = { ...layout, partition };
     state.configVersion = 0;
     state.links.clear();
     keepOwnRows(state);
     keepOwnDocuments(state, partition < oldCount);
+    if (wasSingle)
+      for (const id of [...state.invocations.keys()].toSorted()) scheduleProbe(state, state.invocation(id));
     admitAgain(state);
   }
 }

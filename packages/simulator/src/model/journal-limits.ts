@@ -25,8 +25,13 @@ export function roomOf(
   const isUndoing = [...openOf(invocation).values(), next].some(
     (command) => command?.type === MessageType.Run && isUndoName(command.name ?? ""),
   );
+  const isEnding =
+    invocation.ending !== undefined ||
+    next?.type === MessageType.EndCalls ||
+    (next?.type === MessageType.CancelCalls && next.call === 0);
   const allowed = (max: number, margin: number): number =>
-    (isUndoing || invocation.cancel !== "none" ? 2 * (max + margin) : max) + (hasMargin ? margin : 0);
+    (isUndoing || isEnding || invocation.cancel !== "none" ? 2 * (max + margin) : max) +
+    (hasMargin ? margin : 0);
   return {
     entries: allowed(settings.journalEntriesMax, MARGIN_ENTRIES) - invocation.journal.length,
     bytes: allowed(settings.journalBytesMax, MARGIN_BYTES) - bytesOf(invocation.journal),

@@ -16,12 +16,22 @@ import {
   completionIdOf,
   isCommandType,
   MessageType,
+  type CancelReason,
   type Notification,
   type NotificationResult,
   type Result,
 } from "@holdfast/protocol";
 
 import { objectName } from "../object-name.ts";
+import {
+  cancelled,
+  cancelsOf,
+  isSpared,
+  openCalls,
+  reasonOf,
+  setEndingTimer,
+  type Call,
+} from "./call-state.ts";
 import { answerType, entryOf, openOf, recordedOn, signalsNamed } from "./journal.ts";
 import { allowsStart, areOpen, bucketsOf, countStart, setTimers, takesSlot } from "./limit-buckets.ts";
 import { handlerBucketFor } from "./limit-rules.ts";
@@ -38,7 +48,18 @@ import {
   serviceOf,
 } from "./services.ts";
 import { closeExecutions, endStreams } from "./streams.ts";
-import { defer, leavesOf, pendingStop, push, runLater, stopsOf, withdraw, type Stack } from "./tasks.ts";
+import {
+  defer,
+  forward,
+  leavesOf,
+  pendingStop,
+  push,
+  runLater,
+  stopsOf,
+  withdraw,
+  type Stack,
+  type Task,
+} from "./tasks.ts";
 import { failure, messageText, resultText, textOf } from "./texts.ts";
 import { limitUnclaimed } from "./unclaimed.ts";
 
@@ -62,6 +83,7 @@ export function start(state: ModelState, invocation: ModelInvocation): void {
 }
 
 export function startAttempt(state: ModelState, invocation: ModelInvocation): void {
+  if (typeof invocation.ending?.next === "object") return suspendFailed(state, invocation);
   closeExecutions(state, invocation, "withdrawn");
   stopWaiting(state, invocation);
   followReplacement(state, invocation);
@@ -124,7 +146,9 @@ export function startReady(state: ModelState): void {
 /** Ends an invocation's suspension, and cancels its start and retry timers. */
 export function stopWaiting(state: ModelState, invocation: ModelInvocation): void {
   invocation.awaiting = undefined;
-  state.clearTimers(({ id, kind }) => id === invocation.id && kind !== "sleep" && kind !== "expiry");
+  state.clearTimers(
+    ({ id, kind }) => id === invocation.id && kind !== "sleep" && kind !== "expiry" && kind !== "ending",
+  );
 }
 
 /** Describes the data that an attempt starts with. */
@@ -202,6 +226,8 @@ export function answer(
   if (type === undefined) return;
   invocation.targets.delete(completionId);
   notify(state, invocation, { type, completionId, result }, cause);
+  invocation.cancelledCalls?.delete(completionId);
+  if (invocation.ending !== undefined && openCalls(invocation).length === 0) endWait(state, invocation);
 }
 
 // -- Completion --
@@ -209,7 +235,8 @@ export function answer(
 /** Completes an invocation. If a deferred cancellation or kill was about to reach the invocation, its callees are still stopped. */
 export function complete(state: ModelState, invocation: ModelInvocation, result: Result): void {
   const stop = pendingStop(state, invocation);
-  if (stop !== undefined) defer(state, stopsOf(stop, invocation, callees(invocation)));
+  if (stop !== undefined)
+    defer(state, stop === "kill" ? stopsOf(stop, invocation, callees(invocation)) : cancelsOf(invocation));
   recordOutcome(state, invocation, result);
 }
 
@@ -366,16 +393,21 @@ function hasRemoteCallee(state: ModelState, root: ModelInvocation): boolean {
 }
 
 /** Cancels an invocation and its awaited callees. `by` identifies the source of the cancellation. */
-export function cancel(state: ModelState, root: ModelInvocation, by = ""): void {
-  if (hasRemoteCallee(state, root))
-    return defer(state, stopsOf("cancel", root, cancelOnly(state, root, by, true)), by);
-  const seen = new Set<string>();
-  const todo = [root.id];
-  for (let id = todo.pop(); id !== undefined; id = todo.pop()) {
-    const invocation = state.invocations.get(id);
-    if (invocation === undefined || invocation.status === "completed" || seen.has(id)) continue;
-    seen.add(id);
-    todo.push(...cancelOnly(state, invocation, by, invocation === root).reverse());
+export function cancel(
+  state: ModelState,
+  root: ModelInvocation,
+  by = "",
+  reason: CancelReason = "request",
+): void {
+  if (root.status === "completed") return;
+  if (hasRemoteCallee(state, root)) return defer(state, cancelOnly(state, root, { by, reason }, true), by);
+  const seen = new Set([root.id]);
+  const todo = cancelOnly(state, root, { by, reason }, true).reverse();
+  for (let task = todo.pop(); task !== undefined; task = todo.pop()) {
+    const callee = seen.has(task.subject) ? undefined : calleeToCancel(state, task, reasonOf(task));
+    if (task.number === 0) seen.add(task.subject);
+    if (callee !== undefined)
+      todo.push(...cancelOnly(state, callee, { by, reason: reasonOf(task) }, false).reverse());
   }
 }
 
@@ -386,26 +418,28 @@ export function cancel(state: ModelState, root: ModelInvocation, by = ""): void 
 export function cancelOnly(
   state: ModelState,
   invocation: ModelInvocation,
-  by: string,
+  { by, reason }: { readonly by: string; readonly reason: CancelReason },
   isRoot: boolean,
-): string[] {
+): Task[] {
+  invocation.cancelReason ??= reason;
   if (invocation.attempt === (invocation.unreachedAttempts ?? 0)) {
-    const awaited = callees(invocation);
-    complete(state, invocation, failure(409, "cancelled"));
+    const awaited = cancelsOf(invocation);
+    complete(state, invocation, cancelled(invocation.cancelReason));
     return awaited;
   }
   const isRepeated = invocation.cancel !== "none" && (invocation.id === by || !hasGoneOn(state, invocation));
   if (!isRepeated) {
     if (invocation.cancel === "none") invocation.cancel = "told";
     invocation.cancelledAt = state.now;
-    notify(state, invocation, CANCEL, "cancel");
+    const hasReason = reason !== "request" && !usesRestateSdk(invocation);
+    notify(state, invocation, hasReason ? { ...CANCEL, reason } : CANCEL, "cancel");
   } else if (isRoot && usesRestateSdk(invocation)) {
     invocation.cancel = "held";
     tellHeldCancel(state, invocation);
   }
   if (invocation.status === "backing-off" || invocation.status === "paused") startAttempt(state, invocation);
   // Restate's SDKs cancel their callees themselves.
-  return isRepeated || usesRestateSdk(invocation) ? [] : callees(invocation);
+  return isRepeated || usesRestateSdk(invocation) ? [] : cancelsOf(invocation);
 }
 
 /**
@@ -428,7 +462,7 @@ export function tellHeldCancel(state: ModelState, invocation: ModelInvocation): 
   notify(state, invocation, CANCEL, "cancel");
 }
 
-const CANCEL: Notification = { type: MessageType.Signal, index: CANCEL_SIGNAL, result: { kind: "void" } };
+const CANCEL = { type: MessageType.Signal, index: CANCEL_SIGNAL, result: { kind: "void" } } as const;
 
 /**
  * Returns the ids of the invocations that a Restate SDK handler created, excluding those that it only joined through an
@@ -493,4 +527,58 @@ function hasGoneOn({ now }: ModelState, invocation: ModelInvocation): boolean {
     (command) =>
       since.includes(command) && (command.type === MessageType.Run || command.type === MessageType.Call),
   );
+}
+
+// -- Callees (see `callees.ts`) --
+
+/** Returns the callee that a `cancel` task must cancel, if any. Fails the call if its callee is spared. */
+export function calleeToCancel(
+  state: ModelState,
+  task: Task,
+  reason: CancelReason,
+): ModelInvocation | undefined {
+  const callee = state.invocations.get(task.subject);
+  if (callee === undefined || callee.status === "completed") return undefined;
+  if (task.number === 0) return callee;
+  if (!isSpared(state, callee, task))
+    return callee.cancel === "none" || hasGoneOn(state, callee) ? callee : undefined;
+  release(state, task, reason);
+  return undefined;
+}
+
+/** Fails a call as cancelled, although its callee has not completed. */
+export function release(
+  state: ModelState,
+  { subject, source, number }: Call,
+  reason: CancelReason = "caller",
+): void {
+  const result = cancelled(reason);
+  const to = remoteOwnerOf(state, source);
+  const caller = state.invocations.get(source);
+  state.affected.add(source).add(subject);
+  if (to !== undefined)
+    send(state, to, {
+      kind: "task",
+      task: { kind: "call", subject: source, source: subject, number },
+      result,
+    });
+  else if (caller?.targets.get(number) === subject) answer(state, caller, number, result, subject);
+  if (forward(state, { task: { kind: "leave", subject, source, number } })) return;
+  const waiters = state.invocations.get(subject)?.waiters ?? [];
+  const index = waiters.findIndex(({ id, completionId }) => id === source && completionId === number);
+  if (index >= 0) waiters.splice(index, 1);
+}
+
+export function suspendFailed(state: ModelState, caller: ModelInvocation): void {
+  stopRunning(state, caller, "suspended");
+  caller.awaiting = { completions: [], signals: [], namedSignals: [] };
+}
+
+export function endWait(state: ModelState, caller: ModelInvocation): void {
+  const { ending } = caller;
+  if (ending?.isWaiting !== true) return;
+  ending.isWaiting = false;
+  state.clearTimers(({ id, kind }) => id === caller.id && kind === "ending");
+  if (typeof ending.next === "number") answer(state, caller, ending.next, { kind: "void" });
+  else setEndingTimer(state, caller, 0);
 }

@@ -17,7 +17,9 @@ import {
   type Target,
 } from "@holdfast/engine";
 import type {
+  CancelReason,
   EndpointManifest,
+  Failure,
   HandlerOptions,
   JournalMessage,
   Queueing,
@@ -80,6 +82,14 @@ export type ModelInvocation = {
   cancel: "none" | "told" | "held";
   /** The time at which a cancellation was last delivered to the handler. */
   cancelledAt?: number;
+  /** The reason of the first cancellation. */
+  cancelReason?: CancelReason;
+  /** The completion ids of the calls that were cancelled under a cancellation rule. */
+  cancelledCalls?: Set<number>;
+  /** Set once the invocation has failed and cancelled its calls. See `beginEnding`. */
+  ending?: { next: number | Failure; readonly since: number; isWaiting: boolean };
+  /** True if a send started the invocation, and a call could join it. */
+  isSent?: boolean;
   /**
    * The number of counted failures since the last progress. `lostAttempts` is the number of consecutive lost attempts, which
    * are not counted.
@@ -167,7 +177,8 @@ export type ModelTimer = {
     | "stream"
     | "event"
     | "batch"
-    | "tasks";
+    | "tasks"
+    | "ending";
   /** An invocation id, or the name of a schedule, workflow, stream, topic, batch or stack of tasks. */
   readonly id: string;
   /** Set for a "promises" timer, which can outlive the state of its workflow. */
@@ -301,7 +312,7 @@ export class ModelState {
   /** The deferred tasks. The last task of a stack runs first. */
   tasks: ModelTask[] = [];
   /** Set while a local call creates its callee, which does not have the caller among its waiters yet. */
-  newCall: { readonly caller: string; readonly callee: string } | undefined;
+  newCall: { readonly caller: string; readonly callee: string; readonly isCleanup: boolean } | undefined;
   /** The messages of the current record. */
   sent: SentMessage[] = [];
   /** The invocations that a message or a task of the current record addressed. They are compared even if they have no effect. */

@@ -12,6 +12,7 @@ import type { DocumentChange, LogRecord, RecordBody } from "@holdfast/engine";
 
 import { becomeDue, expireWaiting } from "./admission.ts";
 import { attemptLost, attemptMessages } from "./attempts.ts";
+import { fireEnding } from "./callees.ts";
 import { changeConfiguration, type Detail } from "./configuration.ts";
 import { runStack } from "./deferred-stops.ts";
 import { emit, expireEvent, startBatch } from "./events.ts";
@@ -136,6 +137,7 @@ function fire(state: ModelState, key: string): void {
   const invocation = state.invocations.get(timer.id);
   if (invocation === undefined) return;
   if (timer.kind === "sleep") answer(state, invocation, timer.completionId, { kind: "void" }, "timer");
+  else if (timer.kind === "ending") fireEnding(state, invocation);
   else if (timer.kind === "start") becomeDue(state, invocation);
   else if (timer.kind === "expiry") expireWaiting(state, invocation);
   else startAttempt(state, invocation);

@@ -28,4 +28,4 @@ export type Requester = MessageOf<"reply">["requester"];
 export type ModelRequest = Requester & { readonly target: string };
 
 /** A deferred task. `stack` names the timer that runs it. */
-export type ModelTask = Pick<MessageOf<"task">, "task" | "by"> & { readonly stack: string };
+export type ModelTask = Pick<MessageOf<"task">, "task" | "by" | "reason"> & { readonly stack: string };

@@ -5,6 +5,7 @@
 
 import { decodePartitionMessage, decodeRecords, must, type ReceiveRecord } from "@holdfast/engine";
 
+import { probe } from "./callees.ts";
 import { followConfiguration } from "./configuration.ts";
 import { runStack, runStop } from "./deferred-stops.ts";
 import { linkTo } from "./links.ts";
@@ -44,6 +45,8 @@ export function applyMessage(state: ModelState, from: number, message: ModelMess
     case "task":
       state.affected.add(message.task.subject);
       return applyTask(state, message);
+    case "wait-probe":
+      return probe(state, message);
     case "signal":
       state.affected.add(message.id);
       return applySignal(state, message);

@@ -6,6 +6,7 @@
  * - The receiver does not search for deadlocks, because the requester is in another partition.
  */
 
+import { cancelNow } from "./callees.ts";
 import { conflictOf, outputOf, rescheduleResult } from "./calls.ts";
 import { stopUnstarted } from "./deferred-stops.ts";
 import { entryOf } from "./journal.ts";
@@ -33,6 +34,7 @@ export function serveInvoke(state: ModelState, from: number, message: MessageOf<
       queueing: message.extras?.queueing,
     });
   state.affected.add(callee.id);
+  if (known === undefined) callee.isSent = message.extras?.isSent === true;
   const isCall = requester.kind === "call";
   const result = isCall ? ((known && conflictOf(state, known, input.value)) ?? callee.result) : undefined;
   send(state, from, {
@@ -44,7 +46,13 @@ export function serveInvoke(state: ModelState, from: number, message: MessageOf<
   });
   if (requester.resultId === undefined || result !== undefined) return;
   callee.waiters.push({ kind: "call", id: requester.id, completionId: requester.resultId });
-  if (isCancelled) cancel(state, callee);
+  if (message.hasRule === true)
+    cancelNow(
+      state,
+      { kind: "cancel", subject: callee.id, source: requester.id, number: requester.resultId },
+      "caller",
+    );
+  else if (isCancelled) cancel(state, callee);
 }
 
 export function serveLookup(state: ModelState, from: number, message: MessageOf<"lookup">): void {

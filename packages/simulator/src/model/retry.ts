@@ -7,8 +7,9 @@
 
 import { CANCEL_SIGNAL, type AwaitingSet, type Failure, type RetryPolicy } from "@holdfast/protocol";
 
+import { failAfterCallees } from "./callees.ts";
 import { hasSignal } from "./journal.ts";
-import { complete, startAttempt, stopRunning, stopWaiting } from "./lifecycle.ts";
+import { startAttempt, stopRunning, stopWaiting } from "./lifecycle.ts";
 import { latest, type ModelInvocation, type ModelState, type Window } from "./model-state.ts";
 import { policyFor } from "./services.ts";
 import { closeExecutions } from "./streams.ts";
@@ -61,7 +62,7 @@ export function failAttempt(state: ModelState, invocation: ModelInvocation, fail
   if (as === "counted" && delayMs === undefined) {
     invocation.retryCount += 1;
     if (invocation.retryCount >= policy.maxAttempts) {
-      if (policy.onMaxAttempts === "kill") return complete(state, invocation, { kind: "failure", failure });
+      if (policy.onMaxAttempts === "kill") return failAfterCallees(state, invocation, failure);
       if (failed.isWoken !== true) return pause(state, invocation, failed.awaiting);
     }
   }

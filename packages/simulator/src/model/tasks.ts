@@ -3,6 +3,7 @@
  * cancellation or kill of callees, and the removal of remote waiters. Tasks form stacks, and a timer runs a whole stack.
  */
 
+import { isSpared, modeOf } from "./call-state.ts";
 import { openOf } from "./journal.ts";
 import { remoteOwnerOf, requestOf, send } from "./links.ts";
 import type { ModelInvocation, ModelState } from "./model-state.ts";
@@ -87,18 +88,37 @@ export function forwardStopsOf(state: ModelState, id: string): void {
 }
 
 function isStopOf({ kind, subject }: Task, id: string): boolean {
-  return subject === id && kind !== "leave";
+  return subject === id && kind !== "leave" && kind !== "probe";
 }
 
-export function hasTask(state: ModelState, kind: Stop, { id }: ModelInvocation): boolean {
-  return state.tasks.some(({ task }) => task.kind === kind && task.subject === id);
+/** Returns the task that will stop an invocation. */
+export function taskFor(state: ModelState, kind: Stop, invocation: ModelInvocation): Task | undefined {
+  return state.tasks.findLast(
+    ({ task }) =>
+      task.kind === kind &&
+      task.subject === invocation.id &&
+      (task.number === 0 || !isSpared(state, invocation, task)),
+  )?.task;
 }
 
-/** Returns the local invocations that have called an invocation and are waiting for it. */
-export function callersOf(state: ModelState, { id, waiters }: ModelInvocation): ModelInvocation[] {
-  const ids = waiters.filter(({ kind }) => kind === "call").map((waiter) => waiter.id);
-  if (state.newCall?.callee === id) ids.push(state.newCall.caller);
-  return ids.flatMap((each) => state.invocations.get(each) ?? []);
+/** Returns the local callers that would pass a stop to an invocation. */
+export function callersOf(
+  state: ModelState,
+  callee: ModelInvocation,
+  stop: Stop = "kill",
+): ModelInvocation[] {
+  const callers = callee.waiters.flatMap(({ kind, id: source, completionId: number }) => {
+    const caller = state.invocations.get(source);
+    if (kind !== "call" || caller === undefined) return [];
+    const mode = stop === "kill" ? "plain" : modeOf(caller, number);
+    return mode === "plain" || (mode !== "cleanup" && !isSpared(state, callee, { source, number }))
+      ? caller
+      : [];
+  });
+  const { newCall } = state;
+  if (newCall?.callee === callee.id && (stop === "kill" || !newCall.isCleanup))
+    callers.push(state.invocation(newCall.caller));
+  return callers;
 }
 
 /**
@@ -111,8 +131,8 @@ export function pendingStop(state: ModelState, invocation: ModelInvocation): Sto
     const ancestors = new Set([invocation]);
     for (const each of ancestors) {
       if (stop === "cancel" && each.cancel !== "none") continue;
-      if (hasTask(state, stop, each)) return true;
-      for (const caller of callersOf(state, each)) ancestors.add(caller);
+      if (taskFor(state, stop, each) !== undefined) return true;
+      for (const caller of callersOf(state, each, stop)) ancestors.add(caller);
     }
     return false;
   });

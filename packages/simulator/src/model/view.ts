@@ -70,6 +70,7 @@ const KINDS: ReadonlyMap<number, string> = new Map([
   [MessageType.GetPromise, "promise"],
   [MessageType.AttachInvocation, "attach"],
   [MessageType.RequestEvent, "event"],
+  [MessageType.EndCalls, "end-calls"],
 ]);
 
 export function viewInvocation(state: ModelState, invocation: ModelInvocation): Fields {
@@ -82,7 +83,8 @@ export function viewInvocation(state: ModelState, invocation: ModelInvocation): 
     return `${completionId} ${KINDS.get(command.type) ?? "?"} ${detailOf(invocation, command, completionId)} ${failures}`;
   });
   const timers = [...state.timers.values()].filter(
-    (timer) => timer.id === id && timer.kind !== "sleep" && timer.kind !== "expiry",
+    (timer) =>
+      timer.id === id && timer.kind !== "sleep" && timer.kind !== "expiry" && timer.kind !== "ending",
   );
   return fields({
     ...invocationParts({ ...invocation, isLive }),

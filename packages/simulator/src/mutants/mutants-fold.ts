@@ -111,8 +111,8 @@ export const foldMutants: readonly Mutant[] = [
     name: "second-cancel-delivered",
     breaks: "A second cancellation interrupts the cleanup after the first.",
     file: `${RULES}cancel-tree.ts`,
-    find: "if (!isRepeated) deliverCancel(fold, row);",
-    replace: "if (row.attempt > 0) deliverCancel(fold, row);",
+    find: "if (!isRepeated) deliverCancel(fold, row, reason);",
+    replace: "if (row.attempt > 0) deliverCancel(fold, row, reason);",
   },
   {
     name: "full-journal-drops-a-step",

@@ -19,6 +19,7 @@ import {
   setState,
 } from "./state.ts";
 import { run, sleep, output } from "./steps.ts";
+import { stopCalls } from "./stop-calls.ts";
 import { writeStream } from "./stream.ts";
 
 /**
@@ -80,6 +81,9 @@ export function applyCommand(
       return emitEventCommand(context, message, record);
     case MessageType.RequestEvent:
       return requestEventCommand(context, message, record);
+    case MessageType.CancelCalls:
+    case MessageType.EndCalls:
+      return stopCalls(context, message, record);
     default:
       return {
         code: "protocol-violation",

@@ -270,7 +270,7 @@ function refuseLongJournal(
 ): Refusal | undefined {
   const { settings } = fold.tables;
   if (command.type === MessageType.Output || !mayBeFull(settings, row, length)) return undefined;
-  const limits = limitsOf(settings, row, command.type === MessageType.Run ? command.name : undefined);
+  const limits = limitsOf(settings, row, command);
   const hasSteps = openSteps(row).length > 0 || messages.some(({ type }) => type === MessageType.Run);
   const { entries, bytes } = hasSteps && isFifthEdition(settings) ? withMargin(limits) : limits;
   if (row.journalLength < entries && row.journalBytes + length <= bytes) return undefined;

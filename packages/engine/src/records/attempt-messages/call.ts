@@ -10,15 +10,16 @@ import {
 import { must } from "../../assert.ts";
 import { hashBytes } from "../../hash.ts";
 import { hashJson } from "../../json-hash.ts";
-import { isFifthEdition, KEY_LENGTH_MAX } from "../../limits.ts";
+import { isEighthEdition, isFifthEdition, KEY_LENGTH_MAX } from "../../limits.ts";
 import type { InvokeMessage } from "../../partition-rows.ts";
 import { idNextTo } from "../../placement.ts";
 import type { InheritedCall, Invocation } from "../../rows.ts";
 import { conflictOf, originalsOf } from "../../rules/call-conflicts.ts";
+import { callModeOf, setCallMode } from "../../rules/call-ownership.ts";
 import { refuseSplitGroup } from "../../rules/call-placement.ts";
 import { calleeExtras } from "../../rules/callee-extras.ts";
 import { precedesCancel } from "../../rules/cancel-signal.ts";
-import { cancelCallTree } from "../../rules/cancel-tree.ts";
+import { cancelCall, cancelCallTree } from "../../rules/cancel-tree.ts";
 import { completeInvocation } from "../../rules/completion.ts";
 import { findDeadlock } from "../../rules/deadlock.ts";
 import type { Refusal } from "../../rules/fold.ts";
@@ -39,6 +40,7 @@ import { addWaiter } from "../../rules/waiters.ts";
 import type { CommandContext } from "./context.ts";
 import { sendRequest } from "./remote.ts";
 import { openOperation, refuseReusedId, refuseReusedIds } from "./steps.ts";
+import { refuseWhileEnding } from "./stop-calls.ts";
 
 /** Takes the next id that the proposer provided. */
 export function takeId(context: CommandContext): string {
@@ -89,6 +91,8 @@ function submitCallee(
   if (digest !== undefined) cacheDigest(input, digest);
   const isCompared = callee.idempotencyKey !== undefined && isFifthEdition(fold.tables.settings);
   const isNamedSend = callee.idempotencyKey !== undefined && callee.type === MessageType.OneWayCall;
+  const isJoinableSend = isNamedSend || (callee.type === MessageType.OneWayCall && target.kind === "run");
+  const extras = calleeExtras(fold.tables, row, callee.queueing && { queueing: callee.queueing });
   const submission: Submission = {
     id,
     target,
@@ -101,12 +105,13 @@ function submitCallee(
     source: { kind: "invocation", id: row.id },
     sentBy: isNamedSend ? `${row.seedId}:${callee.invocationIdCompletionId}` : undefined,
     inherited: earlier?.call.inherited,
-    extras: calleeExtras(fold.tables, row, callee.queueing && { queueing: callee.queueing }),
+    extras: isJoinableSend && isEighthEdition(fold.tables.settings) ? { ...extras, isSent: true } : extras,
   };
   const splitGroup = refuseSplitGroup(fold.tables, submission);
   if (splitGroup !== undefined) return splitGroup;
   const to = fold.tables.partitions.remoteOwnerOf(id);
-  if (callee.type === MessageType.Call) fold.newCall = { caller: row.id, callee: id };
+  if (callee.type === MessageType.Call)
+    fold.newCall = { caller: row.id, callee: id, isCleanup: callModeOf(fold.tables, callee) === "cleanup" };
   const submitted =
     to === undefined ? submit(fold, submission) : prepareRemote(context, to, submission, earlier?.callee);
   fold.newCall = undefined;
@@ -142,9 +147,10 @@ export function callHandler(
   record: () => void,
 ): Refusal | undefined {
   const { fold, row } = context;
-  const reused = refuseReusedIds(row, command);
+  const reused = refuseReusedIds(row, command) ?? refuseWhileEnding(row);
   if (reused !== undefined) return reused;
-  const isCancelled = precedesCancel(row, command);
+  const mode = callModeOf(fold.tables, command);
+  const isCancelled = mode !== "cleanup" && precedesCancel(row, command);
   // A callee that is cancelled below must not start, and must not supersede or replace the calls of other callers.
   const submitted = isCancelled
     ? submitCallee(context, withoutQueueing(command), fold.at + 1)
@@ -155,8 +161,10 @@ export function callHandler(
   if (submitted.kind === "refused") return submitted.refusal;
   if (submitted.kind === "remote") {
     const { invocationIdCompletionId: completionId, completionId: resultId } = command;
-    const message = isCancelled ? { ...submitted.message, isCancelled } : submitted.message;
+    const hasRule = mode === undefined ? undefined : (true as const);
+    const message = isCancelled ? { ...submitted.message, isCancelled, hasRule } : submitted.message;
     sendRequest(context, submitted.to, { kind: "call", completionId, resultId }, message);
+    setCallMode(row, resultId, isCancelled && hasRule ? "cancelled" : mode);
     return undefined;
   }
   const child = submitted.row;
@@ -170,8 +178,10 @@ export function callHandler(
     return undefined;
   }
   waitForCallee(context, command.completionId, child);
+  setCallMode(row, command.completionId, mode);
   if (submitted.kind === "created") breakDeadlock(context, submitted.row, command.completionId);
-  if (isCancelled) cancelCallTree(fold, child.id, "");
+  if (isCancelled && mode !== undefined) cancelCall(fold, row, command.completionId, "caller");
+  else if (isCancelled) cancelCallTree(fold, child.id, "");
   return undefined;
 }
 

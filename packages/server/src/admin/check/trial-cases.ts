@@ -193,6 +193,7 @@ function firstStart(
     recordedOn: "",
     deployment: "",
     takesSchemaNotes: true,
+    endsCalls: true,
     isTrial: true,
   };
 }
