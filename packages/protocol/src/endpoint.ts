@@ -86,6 +86,9 @@ export interface EndpointHost {
  */
 export const endpointOf: unique symbol = Symbol.for("holdfast.endpointOf") as never;
 
+/** The option of `serve` with which `holdfast dev` enables its warnings. Older SDKs ignore it, because it is a symbol. */
+export const IN_DEVELOPMENT: symbol = Symbol.for("holdfast.in-development");
+
 /** A definition created by an SDK's `service()`, `object()` or `workflow()`, as an embedded server sees it. */
 export interface Servable {
   readonly [endpointOf]: (definitions: readonly Servable[], host?: EndpointHost) => HandlerEndpoint;

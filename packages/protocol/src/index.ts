@@ -85,6 +85,7 @@ export type {
 export {
   ABORT_TIMEOUT,
   endpointOf,
+  IN_DEVELOPMENT,
   HANDED_OVER,
   isUndoName,
   KILLED,

@@ -146,6 +146,26 @@ export interface Context {
   ): Promise<{ readonly value: Output } | undefined>;
   /** Cancels an invocation. Its next wait throws a CancelledError, so that it can clean up before it completes. */
   cancel(invocationId: string): void;
+  /**
+   * Runs `work` now, with a context that no cancellation interrupts. The invocation does not end before `work` has. Both
+   * guarantees require `cancellation: "strict"`.
+   *
+   * @example try { await ctx.sleep("1h"); } finally { await ctx.cleanup((c) => c.run("release", release)); }
+   */
+  cleanup<Self extends Context, Output>(
+    this: Self,
+    work: (context: Self) => Output | PromiseLike<Output>,
+  ): Promise<Output>;
+  /**
+   * Returns the result of the first step, call, sleep or wait to complete. Unlike with `Promise.race`, the losers consume no
+   * signal or event. A `.then()` on an item converts its result, and is not part of the race.
+   *
+   * @example const song = await ctx.race([ctx.signal("song"), ctx.signal("stop").then(() => undefined)]);
+   */
+  race<Items extends ReadonlyArray<PromiseLike<unknown>> | []>(
+    items: Items,
+    options?: RaceOptions,
+  ): Promise<Awaited<Items[number]>>;
 
   /**
    * Creates a promise that can be settled once by any handler, program or HTTP client that has its id. With a schema, an
@@ -488,4 +508,10 @@ export type LogFields = Readonly<Record<string, unknown>>;
 export interface DurableDate {
   /** Milliseconds since the Unix epoch, recorded as a step so that a replay sees the same time. */
   now(): Promise<number>;
+}
+
+/** Options for `ctx.race`. */
+export interface RaceOptions {
+  /** If true, losing steps are aborted and losing calls are cancelled. By default, they continue. */
+  readonly cancelLosers?: boolean;
 }

@@ -2,7 +2,13 @@
  * The SDK's error classes. A TerminalError is an outcome: it fails the invocation and is delivered to the caller. Any other
  * error fails only the attempt, and the handler's `retry` policy determines when the next attempt starts.
  */
-import { MarkedError, markErrorClasses, registerErrorClass, UnstorableValueError } from "@holdfast/protocol";
+import {
+  type CancelReason,
+  MarkedError,
+  markErrorClasses,
+  registerErrorClass,
+  UnstorableValueError,
+} from "@holdfast/protocol";
 
 /** Options for `TerminalError`. */
 export interface TerminalErrorOptions {
@@ -28,6 +34,10 @@ export class TerminalError extends MarkedError {
   readonly code: string | number;
   readonly status: number;
   readonly data: unknown;
+  /** Set if the error is a cancellation. Distinguishes a request, a deadline, and the cancellation of a caller or a callee. */
+  declare readonly cancelReason?: CancelReason;
+  /** For the failure of a callee, the names of up to 100 steps that it aborted or could not start. */
+  declare readonly abandonedSteps?: readonly string[];
 
   constructor(message: string, options?: TerminalErrorOptions) {
     const { code, status, data, cause } = options ?? {};
@@ -45,15 +55,21 @@ function isStatus(value: unknown): value is number {
 }
 
 /**
- * Thrown when the invocation is cancelled. Every `ctx` call that the handler is awaiting throws this error once, and the
- * handler can then use `ctx` to clean up. After a cancellation, any error outside a step ends the invocation and is not
- * retried.
+ * Thrown when the invocation or a callee is cancelled. `cancelReason` says which. With `cancellation: "strict"`, every
+ * operation outside `ctx.cleanup` throws it from then on. Otherwise, the pending operations throw it once. After a
+ * cancellation, any error outside a step ends the invocation and is not retried.
  */
 export class CancelledError extends TerminalError {
   override readonly name: string = "CancelledError";
 
-  constructor(message = "Cancelled") {
+  constructor(message = "Cancelled", cancelReason?: CancelReason) {
     super(message, { code: 409 });
+    if (cancelReason !== undefined)
+      Object.defineProperty(this, "cancelReason", {
+        value: cancelReason,
+        writable: true,
+        configurable: true,
+      });
   }
 }
 

@@ -64,6 +64,7 @@ export type {
   OpenState,
   OpenStateView,
   Peek,
+  RaceOptions,
   RetryOptions,
   RunOptions,
   SendHandle,
@@ -128,3 +129,4 @@ export {
   type Verification,
   type WorkflowRef,
 } from "@holdfast/protocol";
+export type { CancelReason } from "@holdfast/protocol";

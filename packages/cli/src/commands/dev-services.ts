@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 
-import type { Servable } from "@holdfast/protocol";
+import { IN_DEVELOPMENT, type Servable } from "@holdfast/protocol";
 import type { ServedEndpoint } from "@holdfast/sdk";
 
 import { defineCommand, type Command } from "../command.ts";
@@ -50,7 +50,12 @@ async function start(file: string, port: number): Promise<ServedEndpoint> {
   const { serve } = await sdk.load();
   const serveAt = (at: number): Promise<ServedEndpoint> =>
     // `drainTimeout` is for older SDKs, whose `close` takes no timeout.
-    serve({ services: services as Servable[], port: at, drainTimeout: `${DRAIN_MS.reload}ms` });
+    serve({
+      services: services as Servable[],
+      port: at,
+      drainTimeout: `${DRAIN_MS.reload}ms`,
+      [IN_DEVELOPMENT]: true,
+    });
   return serveAt(port).catch((error: NodeJS.ErrnoException) => {
     if (error.code === "EADDRINUSE") return serveAt(0);
     throw error;

@@ -75,8 +75,14 @@ export class EventWaits {
     this.#checks = checks;
   }
 
-  wait(given: unknown, givenKey: unknown, options: WaitForOptions | undefined, entry: Entry): Operation {
-    const session = this.#session;
+  /** `session` differs from that of the constructor for a wait in `ctx.cleanup`. */
+  wait(
+    session: Session,
+    given: unknown,
+    givenKey: unknown,
+    options: WaitForOptions | undefined,
+    entry: Entry,
+  ): Operation {
     const { name, schema } = requireEvent(given, "ctx.waitFor");
     const key = textFrom(
       givenKey,
@@ -102,7 +108,11 @@ export class EventWaits {
       { kind: "named signal", name: topic.label },
       read,
     );
-    if (topic.request?.isSettled !== false) this.#request(topic, entry);
+    const request = (): void => {
+      if (topic.request?.isSettled !== false) this.#request(topic, entry);
+    };
+    operation.onResumed = request;
+    request();
     return operation;
   }
 

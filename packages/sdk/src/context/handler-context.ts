@@ -23,6 +23,7 @@ import type {
   Log,
   NamedPromise,
   OpenState,
+  RaceOptions,
   RunOptions,
   SendHandle,
   SendOptions,
@@ -32,6 +33,8 @@ import type { DefinedHandler } from "../definition/definition.ts";
 import { waitMs } from "../definition/durations.ts";
 import { RUN_OPTIONS, CALL_OPTIONS, SEND_OPTIONS, WAIT_FOR_OPTIONS } from "../definition/option-names.ts";
 import { UsageError } from "../errors.ts";
+import { cleanupView } from "../replay/cleanup-view.ts";
+import { warnOfUnprotectedCleanup } from "../replay/development-warnings.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import type { Operation, Reader } from "../replay/operations.ts";
 import { checkOptionNames, warnOfSharedKey } from "../replay/option-warnings.ts";
@@ -55,6 +58,7 @@ import { eventsOf } from "./event-input.ts";
 import { emitEvent, EventWaits } from "./events.ts";
 import { HandlerLog } from "./log.ts";
 import { DurableNamedPromise } from "./named-promise.ts";
+import { race } from "./race.ts";
 import { SeededRandom } from "./random.ts";
 import { withRecordedDurations } from "./recorded-durations.ts";
 import { SinceAnswers } from "./since.ts";
@@ -91,6 +95,9 @@ export class HandlerContext implements Context {
   readonly #handler: DefinedHandler;
   readonly #input: InputCommand;
   readonly #waits: Waits;
+  /** The context that the handler received. The context of `cleanup` shares its counters and caches. */
+  readonly #root: HandlerContext;
+  #cleanup: HandlerContext | undefined = undefined;
   #nextSignal: number;
   #random: SeededRandom | undefined = undefined;
   #headers: ReadonlyMap<string, string> | undefined = undefined;
@@ -101,13 +108,15 @@ export class HandlerContext implements Context {
   #eventWaits: EventWaits | undefined = undefined;
   #since: SinceAnswers | undefined = undefined;
 
-  constructor(session: Session, handler: DefinedHandler, input: InputCommand) {
+  constructor(session: Session, handler: DefinedHandler, input: InputCommand, root?: HandlerContext) {
+    this.#root = root ?? this;
     this.#session = session;
     this.#handler = handler;
     this.#input = input;
     this.#waits = new Waits(session);
     this.#nextSignal = session.start.firstAwakeable ?? FIRST_AWAKEABLE_SIGNAL;
-    if (handler.since.length > 0) this.#since = new SinceAnswers(session, handler.since);
+    if (root === undefined && handler.since.length > 0)
+      this.#since = new SinceAnswers(session, handler.since);
   }
 
   static {
@@ -176,7 +185,7 @@ export class HandlerContext implements Context {
   }
 
   get cancelSignal(): AbortSignal {
-    return this.#session.cancelSignal;
+    return this.#root === this ? this.#session.cancelSignal : new AbortController().signal;
   }
 
   get log(): Log {
@@ -185,7 +194,11 @@ export class HandlerContext implements Context {
   }
 
   get state(): OpenState {
-    this.#state ??= new StateOfKey(this.#session, this.#handler.kind !== "shared");
+    this.#state ??= new StateOfKey(
+      this.#session,
+      this.#handler.kind !== "shared",
+      this.#root === this ? undefined : (this.#root.state as StateOfKey),
+    );
     return this.#state;
   }
 
@@ -370,10 +383,30 @@ export class HandlerContext implements Context {
     );
   }
 
+  cleanup<Output>(work: (context: never) => Output | PromiseLike<Output>): Promise<Output> {
+    const session = enter(this, "ctx.cleanup");
+    if (typeof work !== "function")
+      throw new UsageError('ctx.cleanup requires a function: ctx.cleanup((c) => c.run("release", release)).');
+    const { strict, program } = session;
+    if (strict === undefined) {
+      if (program.cancellation !== "strict" && program.warnings !== false) warnOfUnprotectedCleanup(session);
+      // Add no microtask, so that an invocation from before the handler became strict replays in its recorded order.
+      const result = work(this as never);
+      return result instanceof Promise ? (result as Promise<Output>) : Promise.resolve(result);
+    }
+    const root = this.#root;
+    root.#cleanup ??= new HandlerContext(cleanupView(root.#session), this.#handler, this.#input, root);
+    return strict.cleanup(async () => await work(root.#cleanup as never));
+  }
+
+  race(items: unknown, options?: RaceOptions): Promise<never> {
+    return race(enter(this, "ctx.race"), items, options, this.race) as Promise<never>;
+  }
+
   awakeable<Value = unknown>(schema?: StandardSchema): Awakeable<Value> {
     enter(this, "ctx.awakeable").positions.count("awakeable", this.awakeable);
-    const index = this.#nextSignal;
-    this.#nextSignal += 1;
+    const index = this.#root.#nextSignal;
+    this.#root.#nextSignal += 1;
     const id = formatAwakeableId(this.invocationId, index);
     const place = { kind: "awakeable", id } as const;
     const read =
@@ -428,8 +461,8 @@ export class HandlerContext implements Context {
   ): Promise<never> {
     const session = enter(this, "ctx.waitFor");
     checkOptionNames(session, options, WAIT_FOR_OPTIONS, "ctx.waitFor");
-    this.#eventWaits ??= new EventWaits(session, this.#checks());
-    const operation = this.#eventWaits.wait(event, key, options, this.waitFor);
+    this.#root.#eventWaits ??= new EventWaits(this.#root.#session, this.#checks());
+    const operation = this.#root.#eventWaits.wait(session, event, key, options, this.waitFor);
     return this.#waits.within(operation, options?.timeout, this.waitFor) as Promise<never>;
   }
 
@@ -448,9 +481,9 @@ export class HandlerContext implements Context {
   }
 
   since(name: string): boolean {
-    const session = enter(this, "ctx.since");
-    this.#since ??= new SinceAnswers(session, []);
-    return this.#since.answer(textFrom(name, "The name passed to ctx.since"));
+    enter(this, "ctx.since");
+    this.#root.#since ??= new SinceAnswers(this.#root.#session, []);
+    return this.#root.#since.answer(textFrom(name, "The name passed to ctx.since"));
   }
 
   random(): number {
@@ -491,13 +524,13 @@ export class HandlerContext implements Context {
   }
 
   #checks(): CheckedWaits {
-    this.#checked ??= new CheckedWaits(this.#session);
-    return this.#checked;
+    this.#root.#checked ??= new CheckedWaits(this.#root.#session);
+    return this.#root.#checked;
   }
 
   #seeded(): SeededRandom {
-    this.#random ??= new SeededRandom(this.#session.start.randomSeed);
-    return this.#random;
+    this.#root.#random ??= new SeededRandom(this.#session.start.randomSeed);
+    return this.#root.#random;
   }
 }
 

@@ -10,19 +10,26 @@ import type { List } from "../stream-types.ts";
 import { textFrom } from "./arguments.ts";
 import { StateList } from "./list.ts";
 
+interface Cache {
+  /** Stored values by name. `undefined` marks a name that is known to have no value. */
+  readonly known: Map<string, Uint8Array | undefined>;
+  /** True if names that are not in `known` are known to have no value. */
+  isComplete: boolean;
+}
+
 export class StateOfKey implements OpenState {
   readonly #session: Session;
-  /** Stored values by name. `undefined` marks a name that is known to have no value. */
-  readonly #known: Map<string, Uint8Array | undefined>;
-  /** True if names that are not in `#known` are known to have no value. */
-  #isComplete: boolean;
+  readonly #cache: Cache;
   /** True for exclusive handlers. No other handler can change the state concurrently, so a fetched value stays valid. */
   readonly #isExclusive: boolean;
 
-  constructor(session: Session, isExclusive: boolean) {
+  constructor(session: Session, isExclusive: boolean, sharesCacheWith?: StateOfKey) {
+    const { state, partialState } = session.start;
+    this.#cache =
+      sharesCacheWith === undefined
+        ? { known: new Map(state), isComplete: !partialState }
+        : sharesCacheWith.#cache;
     this.#session = session;
-    this.#known = new Map(session.start.state);
-    this.#isComplete = !session.start.partialState;
     this.#isExclusive = isExclusive;
   }
 
@@ -30,9 +37,9 @@ export class StateOfKey implements OpenState {
     const session = this.#session;
     session.assertOutsideStep("ctx.state.get");
     const key = textFrom(name, "The name passed to ctx.state.get");
-    if (!this.#isEager(MessageType.GetEagerState, this.#known.has(key)))
+    if (!this.#isEager(MessageType.GetEagerState, this.#cache.known.has(key)))
       return this.#fetch(key) as Promise<Value | undefined>;
-    const read = { type: MessageType.GetEagerState, key, value: this.#known.get(key) };
+    const read = { type: MessageType.GetEagerState, key, value: this.#cache.known.get(key) };
     const issued = session.issue(read, this.get);
     if (issued?.type !== MessageType.GetEagerState) return neverSettles();
     const { value } = issued;
@@ -48,7 +55,7 @@ export class StateOfKey implements OpenState {
         readonly string[]
       >;
     }
-    const keys = [...this.#known].filter(([, value]) => value !== undefined).map(([key]) => key);
+    const keys = [...this.#cache.known].filter(([, value]) => value !== undefined).map(([key]) => key);
     const issued = session.issue({ type: MessageType.GetEagerStateKeys, keys: keys.toSorted() }, this.keys);
     return issued?.type === MessageType.GetEagerStateKeys ? Promise.resolve(issued.keys) : neverSettles();
   }
@@ -59,10 +66,10 @@ export class StateOfKey implements OpenState {
     const key = textFrom(name, "The name passed to ctx.state.set");
     const bytes = session.values.encode(value, `state ${JSON.stringify(key)}`, session.values.state(key));
     const isReplay = session.peekRecorded() !== undefined;
-    session.issue({ type: MessageType.SetState, key, value: bytes }, this.set);
+    if (session.issue({ type: MessageType.SetState, key, value: bytes }, this.set) === undefined) return;
     // Do not cache a replayed write. The state sent with this attempt already includes it, and other handlers may have
     // overwritten it since.
-    if (!isReplay) this.#known.set(key, bytes);
+    if (!isReplay) this.#cache.known.set(key, bytes);
   }
 
   clear(name: string): void {
@@ -70,18 +77,18 @@ export class StateOfKey implements OpenState {
     session.assertOutsideStep("ctx.state.clear");
     const key = textFrom(name, "The name passed to ctx.state.clear");
     const isReplay = session.peekRecorded() !== undefined;
-    session.issue({ type: MessageType.ClearState, key }, this.clear);
-    if (!isReplay) this.#known.set(key, undefined);
+    if (session.issue({ type: MessageType.ClearState, key }, this.clear) === undefined) return;
+    if (!isReplay) this.#cache.known.set(key, undefined);
   }
 
   clearAll(): void {
     const session = this.#session;
     session.assertOutsideStep("ctx.state.clearAll");
     const isReplay = session.peekRecorded() !== undefined;
-    session.issue({ type: MessageType.ClearAllState }, this.clearAll);
+    if (session.issue({ type: MessageType.ClearAllState }, this.clearAll) === undefined) return;
     if (isReplay) return;
-    this.#known.clear();
-    this.#isComplete = true;
+    this.#cache.known.clear();
+    this.#cache.isComplete = true;
   }
 
   list<Item = unknown>(name: string): List<Item> {
@@ -113,8 +120,8 @@ export class StateOfKey implements OpenState {
       key,
       build,
       (result) => {
-        if (this.#isExclusive && !isReplay && !this.#isComplete && !this.#known.has(key)) {
-          this.#known.set(key, result.kind === "value" ? result.value : undefined);
+        if (this.#isExclusive && !isReplay && !this.#cache.isComplete && !this.#cache.known.has(key)) {
+          this.#cache.known.set(key, result.kind === "value" ? result.value : undefined);
         }
         return read(result);
       },
@@ -128,10 +135,11 @@ export class StateOfKey implements OpenState {
    * that was recorded. A new read is eager if the value is known.
    */
   #isEager(eagerType: number, isKnown: boolean): boolean {
+    if (this.#session.refuses()) return false; // A lazy read rejects instead of throwing.
     const recorded = this.#session.peekRecorded();
     const lazyType =
       eagerType === MessageType.GetEagerState ? MessageType.GetLazyState : MessageType.GetLazyStateKeys;
     if (recorded?.type === eagerType) return true;
-    return recorded?.type !== lazyType && (this.#isComplete || isKnown);
+    return recorded?.type !== lazyType && (this.#cache.isComplete || isKnown);
   }
 }

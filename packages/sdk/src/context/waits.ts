@@ -5,6 +5,7 @@ import type { Wait } from "../context.ts";
 import { instantMs, waitMs, wholeMs } from "../definition/durations.ts";
 import { isTerminalError, textOf } from "../errors.ts";
 import type { Entry } from "../replay/commands.ts";
+import { derive } from "../replay/derived-promise.ts";
 import type { Operation } from "../replay/operations.ts";
 import type { Session } from "../replay/session.ts";
 import { withRecordedDurations } from "./recorded-durations.ts";
@@ -63,7 +64,7 @@ export class Waits {
     if (timeout === undefined || timeout === null)
       return operation.promise.then(fulfilled, (error: unknown) => rejected<Value>(operation, error));
     const clock = this.sleep(timeout, undefined, entry, "timeout");
-    return new Promise((resolve, reject) => {
+    const wait = new Promise<Wait<Value>>((resolve, reject) => {
       operation.promise.then(
         (value) => {
           clock.withdraw();
@@ -79,6 +80,8 @@ export class Waits {
         resolve({ ok: false, reason: "timeout" });
       }, reject);
     });
+    operation.timeout = clock as Operation;
+    return derive(wait, operation, operation.uses);
   }
 }
 

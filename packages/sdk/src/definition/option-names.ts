@@ -1,7 +1,14 @@
 /** The names of the options that definitions and `ctx` methods accept. */
 import { FLOW_OPTIONS, type OptionNames } from "@holdfast/protocol";
 
-import type { CallOptions, RetryOptions, RunOptions, SendOptions, UndoOptions } from "../context.ts";
+import type {
+  CallOptions,
+  RaceOptions,
+  RetryOptions,
+  RunOptions,
+  SendOptions,
+  UndoOptions,
+} from "../context.ts";
 import type { EmitOptions, ListRead, StreamOptions, WaitForOptions } from "../stream-types.ts";
 import type { BatchOptions } from "./event.ts";
 import type { HandlerSpec } from "./handler.ts";
@@ -22,6 +29,8 @@ export const SERVICE_OPTIONS: OptionNames<ExecutionOptions> = {
   lazyState: true,
   ingressPrivate: true,
   versioning: true,
+  cancellation: true,
+  warnings: true,
   documentation: true,
   metadata: true,
 };
@@ -76,3 +85,5 @@ export const WAIT_FOR_OPTIONS: OptionNames<WaitForOptions & { timeout: unknown }
 export const STREAM_OPTIONS: OptionNames<StreamOptions> = { scope: true, retention: true, bytesMax: true };
 
 export const LIST_READ_OPTIONS: OptionNames<ListRead> = { from: true, limit: true, last: true };
+
+export const RACE_OPTIONS: OptionNames<RaceOptions> = { cancelLosers: true };

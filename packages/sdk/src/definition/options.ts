@@ -1,8 +1,9 @@
 /** Service and handler options, and their representation in the manifest. */
 import {
+  type CancellationRule,
+  type Duration,
   eachDuration,
   eachFlag,
-  type Duration,
   type HandlerOptions,
   type RetryPolicy,
   type Versioning,
@@ -43,6 +44,13 @@ export interface ExecutionOptions {
    * the deployment where they started.
    */
   readonly versioning?: Versioning;
+  /**
+   * With "strict", every operation outside `ctx.cleanup` throws after a cancellation, and the invocation always ends as
+   * cancelled. With "once" (the default), only the pending operations throw. In-flight invocations keep their rule.
+   */
+  readonly cancellation?: CancellationRule;
+  /** Set to false to turn off the warnings about races and cancellations in `holdfast dev` and the test engine. */
+  readonly warnings?: boolean;
   /** A description that is shown to operators and included in the OpenAPI document. */
   readonly documentation?: string;
   /** Key-value pairs that are shown to operators. */
@@ -66,6 +74,9 @@ export interface AttemptRetryOptions extends RetryOptions {
 
 /** Converts the options to their manifest form. Throws a UsageError that names the option if a value is invalid. */
 export function manifestOptions(options: ExecutionOptions): HandlerOptions {
+  const cancellation = options.cancellation ?? "once";
+  if (cancellation !== "once" && cancellation !== "strict")
+    throw new UsageError(`cancellation must be "strict" or "once", but is ${shown(cancellation)}.`);
   const retry = options.retry ?? undefined;
   const retryPolicy = retry === undefined ? undefined : manifestRetryPolicy(retry);
   return withoutUndefined({

@@ -40,9 +40,9 @@ export class ProgramTable {
 
   constructor(definitions: readonly Definition[]) {
     guardRejections();
-    for (const { name, handlers } of definitions) {
+    for (const { name, handlers, options: defaults } of definitions) {
       const programs = [...handlers.values()].map(
-        (handler: DefinedHandler) => [handler.name, programOf(handler)] as const,
+        (handler: DefinedHandler) => [handler.name, programOf(handler, defaults)] as const,
       );
       this.#programs.set(name, new Map(programs));
       for (const { name: handler, options } of handlers.values())
@@ -97,10 +97,12 @@ function adviceOn(schema: StandardSchema, hasBegun: boolean, isBatched: boolean)
   return hasBegun || traitsOf(schema).isDescribed ? "" : CANNOT_TELL;
 }
 
-function programOf(handler: DefinedHandler): Trial["program"] {
+function programOf(handler: DefinedHandler, defaults: Definition["options"]): Trial["program"] {
   return {
     callSites: new CallSites(),
     output: handler.output,
+    cancellation: handler.options.cancellation ?? defaults.cancellation,
+    warnings: handler.options.warnings ?? defaults.warnings,
     isExclusive: handler.kind === "exclusive",
     handler: handler.run,
     input: handler.input,

@@ -1,4 +1,7 @@
 /**
+ * The rule `cancellation: "once"`. Released programs and their journals depend on its inferences, so do not change them.
+ * `strict-rule.ts` has the rule that infers nothing.
+ *
  * Ensures that the handler receives a cancellation exactly once, even if it is awaiting a non-`ctx` promise at the time of
  * delivery.
  *
@@ -10,7 +13,8 @@ import { completionIdsOf, type Command } from "@holdfast/protocol";
 
 import type { CancelledError } from "../errors.ts";
 import type { SignalUse } from "./abort-listeners.ts";
-import type { Operation, OperationKind, OperationTable } from "./operations.ts";
+import type { OperationTable } from "./operation-table.ts";
+import type { Operation, OperationKind } from "./operations.ts";
 import { queueMicrotask, type Turns } from "./turns.ts";
 
 /**

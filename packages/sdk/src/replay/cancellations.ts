@@ -12,15 +12,16 @@
  * and a recorded output therefore take precedence over the commands that the code issues at those positions.
  */
 import {
+  type CancelReason,
+  type Command,
   completionIdsOf,
+  type EngineMessage,
+  type ErrorMessage,
+  type Failure,
   isCommandType,
   isUndoName,
   JOURNAL_MISMATCH,
   MessageType,
-  type Command,
-  type EngineMessage,
-  type ErrorMessage,
-  type Failure,
   type NotificationResult,
   type OutputCommand,
 } from "@holdfast/protocol";
@@ -30,11 +31,14 @@ import { asListener, guardedController, watchUses } from "./abort-listeners.ts";
 import { CancelReceipt } from "./cancel-receipt.ts";
 import type { Commands } from "./commands.ts";
 import { failureOf, handlerError, isThrownError, logCancelledFailure } from "./failure.ts";
-import type { Operation, OperationTable } from "./operations.ts";
+import type { OperationTable } from "./operation-table.ts";
+import type { Operation } from "./operations.ts";
 import type { Steps } from "./steps.ts";
+import type { StrictRule } from "./strict-rule.ts";
 import { undoNamesOf, type Undoable } from "./undo.ts";
 
 interface Queued {
+  readonly reason: CancelReason;
   /** The number of recorded commands that the handler issued before it received this cancellation. */
   commandsBefore: number;
   /**
@@ -66,6 +70,9 @@ export class Cancellations {
    * queued.
    */
   waitingOutcome: CancelledError | undefined = undefined;
+  /** Set before the handler starts, if its rule is strict. Otherwise, each cancellation gets a `CancelReceipt`. */
+  strict: StrictRule | undefined = undefined;
+  #deliveredReason: CancelReason | undefined = undefined;
   readonly #commands: Commands;
   readonly #operations: OperationTable;
   readonly #steps: Steps;
@@ -105,9 +112,14 @@ export class Cancellations {
     return this.#commands.cancels > 0;
   }
 
-  enqueue(): void {
+  /** The reason of the last cancellation that was delivered, or else of the next one. */
+  get reason(): CancelReason | undefined {
+    return this.#deliveredReason ?? this.#queued[0]?.reason;
+  }
+
+  enqueue(reason: CancelReason = "request"): void {
     const position = this.#commands.recorded;
-    this.#newest = { commandsBefore: position, waitsBefore: 0, position, laterResults: new Set() };
+    this.#newest = { reason, commandsBefore: position, waitsBefore: 0, position, laterResults: new Set() };
     this.#queued.push(this.#newest);
   }
 
@@ -160,7 +172,7 @@ export class Cancellations {
   /** Returns the outcome that was waiting for this delivery, if any. */
   dequeue(): CancelledError | undefined {
     const { waitingOutcome } = this;
-    this.#queued.shift();
+    this.#deliveredReason = this.#queued.shift()?.reason;
     this.#commands.cancels += 1;
     this.#commands.waitsBeforeCancel = this.#operations.waitsWithoutCommand;
     this.waitingOutcome = undefined;
@@ -168,15 +180,20 @@ export class Cancellations {
   }
 
   /** Rejects the in-flight operations, and aborts their steps and the signal. */
-  interrupt(): void {
-    const error = new CancelledError();
+  interrupt(reason: CancelReason | undefined = this.reason): void {
+    const error = new CancelledError(undefined, reason);
+    if (this.strict !== undefined) {
+      this.strict.stop(error);
+      this.#steps.abandon(error);
+      return this.#abortSignal(error);
+    }
     const { turns } = this.#steps.environment;
     this.#receipt = new CancelReceipt(error, this.#operations, turns, {
       hasSignal: this.#controller !== undefined,
       beganOnOlderSdk: this.#commands.beganOnOlderSdk,
     });
     this.#isAborting = true;
-    this.#steps.drop(error);
+    this.#steps.abandon(error);
     this.#abortSignal(error);
     this.#isAborting = false;
     if (this.isEnding) this.#receipt = undefined;
@@ -220,6 +237,7 @@ export class Cancellations {
    * older engine does not cancel a call that it records after the cancellation.
    */
   lateCallee({ call }: Operation, result: NotificationResult): string | undefined {
+    if (this.#commands.cancellation !== undefined) return undefined;
     // Do not cancel the callee if an undo step is next in the journal. In that case, an earlier attempt failed before it
     // reached the call, and recorded its undo steps without a cancel command.
     return result.kind === "invocation-id" && call?.isCancelled === true && !this.isUndoNext
@@ -233,7 +251,7 @@ export class Cancellations {
    * Returns "final" if this failure outside a step ends the invocation. Otherwise only the attempt fails, with the returned
    * note if there is one.
    */
-  judge(error: ErrorMessage): "final" | { readonly note: string } | undefined {
+  judge(error: ErrorMessage, hasHandlerEnded: boolean): "final" | { readonly note: string } | undefined {
     const { start, environment, hasBegunUndo, isClosed } = this.#steps;
     if ((!this.isQueued && !this.isDelivered) || this.isEnding || hasBegunUndo || isClosed) return undefined;
     const { code } = error;
@@ -244,6 +262,15 @@ export class Cancellations {
     if (start.isTrial === true && unreached.length > 0) return undefined;
     if (code === JOURNAL_MISMATCH && (start.isTrial === true || environment.isWatched === true))
       return undefined;
+    if (this.strict !== undefined) {
+      // A stopped handler ends by itself, and an error that leaves a cleanup blocked can only be retried.
+      const isBlocked = this.strict.error !== undefined || (this.strict.isCleaningUp && !hasHandlerEnded);
+      const hasReplayed = this.#commands.replayed >= (this.#queued[0]?.commandsBefore ?? 0);
+      if (code !== JOURNAL_MISMATCH && hasReplayed && !isBlocked) return "final";
+      return {
+        note: `The invocation was cancelled, but cannot finish its cleanup. Fix the handler, or skip the cleanup: holdfast invocations kill ${start.invocationId}`,
+      };
+    }
     // If the handler had started its own cleanup, fail only the attempt. An operator can then restore the old code to let
     // the cleanup finish, whereas ending the invocation would skip the remaining cleanup. This does not apply if an undo
     // step or an output is recorded, because that shows that the handler already finished in an earlier attempt.
@@ -266,21 +293,22 @@ export class Cancellations {
    * is delivered, so that they see the same step results whether or not a later replay fails at this point again.
    */
   beginEnding(error: ErrorMessage): CancelledError | undefined {
-    const outcome = cancelledAfter(error);
+    const outcome = cancelledAfter(error, this.reason);
     logCancelledFailure(this.#steps, error);
     this.isEnding = true;
     this.#skipUnreached();
-    this.#steps.drop(outcome);
+    this.#steps.abandon(outcome);
     if (!this.isDelivered) {
       this.waitingOutcome = outcome;
       return undefined;
     }
     // If the handler failed before the delivery, the signal has not been aborted yet, and steps may be waiting on it.
-    this.#abortSignal(outcome);
+    if (this.strict === undefined) this.#abortSignal(outcome);
+    else this.interrupt();
     return outcome;
   }
 
-  /** True if the next recorded command is an undo step. */
+  /** True if the next recorded command is an undo step, or the `EndCalls` that precedes them. */
   get isUndoNext(): boolean {
     const recorded = this.#commands.peek();
     return recorded !== undefined && this.#isUndo(recorded);
@@ -326,14 +354,15 @@ export class Cancellations {
    * The next free id would then differ, and so would the idempotency key. After a cancellation, the id of an undo step is
    * therefore derived from the step that it undoes.
    *
-   * The next free id is still used in two cases, because a lost undo step may already have used it: the handler threw a
+   * Unless the rule is strict, the next free id is still used in two cases,
+   * because a lost undo step may already have used it: the handler threw a
    * TerminalError before the cancellation was delivered, or an older SDK started the invocation.
    */
   #idBeforeNewUndo(lastId: number, undoneId: number): number {
     const isDerived = this.#steps.hasBegunUndo
       ? lastId > UNDO_IDS_FROM
       : this.isEnding || (this.isDelivered && !this.#commands.beganOnOlderSdk);
-    if (!isDerived) return Math.max(lastId, this.#highestSkippedId);
+    if (!isDerived && this.strict === undefined) return Math.max(lastId, this.#highestSkippedId);
     const first = UNDO_IDS_FROM + undoneId * IDS_PER_UNDO;
     return lastId > first && lastId < first + IDS_PER_UNDO ? lastId : first;
   }
@@ -349,7 +378,9 @@ export class Cancellations {
    * Returns true if the command is an undo step. The whole name is compared, because a handler may give one of its own steps
    * a name that starts with the undo prefix.
    */
-  #isUndo({ type, name = "" }: Command): boolean {
+  #isUndo({ type, undoes, name = "" }: Command): boolean {
+    if (type === MessageType.EndCalls) return true;
+    if (this.strict !== undefined) return undoes !== undefined;
     return (
       type === MessageType.Run &&
       isUndoName(name) &&
@@ -358,7 +389,7 @@ export class Cancellations {
   }
 
   #skipUnreached(): void {
-    if (!this.isEnding) return;
+    if (!this.isEnding || this.strict !== undefined) return;
     const commands = this.#unreached();
     for (const id of commands.flatMap(completionIdsOf))
       this.#highestSkippedId = Math.max(this.#highestSkippedId, id);
@@ -374,20 +405,23 @@ const CAUSE_LENGTH_MAX = 1_000;
  * different error has the same output. The cause is a copy without custom fields, because some libraries attach whole
  * requests to their errors.
  */
-function cancelledAfter({ message, stacktrace }: ErrorMessage): CancelledError {
+export function cancelledAfter(
+  { message, stacktrace }: ErrorMessage,
+  reason: CancelReason | undefined,
+): CancelledError {
   const cause = new Error(message.slice(0, CAUSE_LENGTH_MAX).toWellFormed());
   cause.stack = stacktrace.slice(0, CAUSE_LENGTH_MAX).toWellFormed();
-  return Object.defineProperty(new CancelledError(), "cause", { value: cause });
+  return Object.defineProperty(new CancelledError(undefined, reason), "cause", { value: cause });
 }
 
 /**
  * Returns a storable failure for a cancelled invocation. An error whose data cannot be stored would otherwise pause the
  * invocation.
  */
-export function storableFailureOf(error: TerminalError): Failure {
+export function storableFailureOf(error: TerminalError, reason: CancelReason | undefined): Failure {
   try {
     return failureOf(error);
   } catch (unstorable) {
-    return failureOf(cancelledAfter(handlerError(unstorable, undefined)));
+    return failureOf(cancelledAfter(handlerError(unstorable, undefined), reason));
   }
 }

@@ -3,13 +3,14 @@
  * with the command that the code issues now.
  */
 import {
-  commandDifference,
-  MessageType,
+  type CancellationRule,
   type Command,
+  commandDifference,
   type CommandDifference,
   type ErrorMessage,
   type Header,
   type InputCommand,
+  MessageType,
   type StartMessage,
 } from "@holdfast/protocol";
 
@@ -40,6 +41,10 @@ export class Commands {
   waitsBeforeCancel = 0;
   /** True if the first command was recorded by an SDK that does not set `cancelsBefore`. */
   beganOnOlderSdk = false;
+  /** The rule in the first command. Undefined if the invocation began on an earlier release of the SDK or the server. */
+  cancellation: CancellationRule | undefined = undefined;
+  /** The number of calls in the journal, less the results that have arrived for them. */
+  pendingCalls = 0;
   readonly #start: StartMessage;
   readonly #environment: Environment;
   readonly #callSites: CallSites;
@@ -61,7 +66,11 @@ export class Commands {
 
   /** Adds a recorded command from the journal. */
   load(command: Command): void {
-    if (this.#recorded.length === 0) this.beganOnOlderSdk = command.cancelsBefore === undefined;
+    if (this.#recorded.length === 0) {
+      this.beganOnOlderSdk = command.cancelsBefore === undefined;
+      this.cancellation = command.cancellation;
+    }
+    if (command.type === MessageType.Call) this.pendingCalls += 1;
     this.#recorded.push(command);
   }
 
@@ -117,6 +126,9 @@ export class Commands {
     const delivered = this.#delivered;
     this.#delivered = undefined;
     this.#index += 1;
+    if (command.type === MessageType.Call) this.pendingCalls += 1;
+    if (this.cancellation !== undefined && (this.#index === 1 || command.type === MessageType.Call))
+      (command as { cancellation?: CancellationRule }).cancellation = this.cancellation;
     if (delivered === undefined) (command as { isAlongside?: true }).isAlongside = true;
     else if (delivered > 0) (command as { afterResult?: number }).afterResult = delivered;
     if (delivered === 0 || this.cancels > 0 || command.type === MessageType.Call)

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { drive, valueOf } from "../testing/drive.ts";
 import { echo } from "../testing/replay-programs.ts";
-import { OperationTable } from "./operations.ts";
+import { OperationTable } from "./operation-table.ts";
 
 test("a fan-out with a long timeout does not read all operations after each result", async ({ mock }) => {
   const scans = mock.method(OperationTable.prototype, "awaited");

@@ -3,12 +3,13 @@ import {
   decodeValue,
   encodeValue,
   FRAME_BODY_BYTES_MAX,
-  logLine,
-  shownLine,
+  IN_DEVELOPMENT,
   limitOption,
   type LogEntry,
+  logLine,
   type LogSink,
   type OptionNames,
+  shownLine,
 } from "@holdfast/protocol";
 
 import { systemContexts, type AsyncContexts } from "./async-contexts.ts";
@@ -69,6 +70,8 @@ export interface Environment {
   readonly awaitedSchemas?: Set<unknown> | undefined;
   /** See `EndpointHost.isWatched`. */
   readonly isWatched?: boolean | undefined;
+  /** True in `holdfast dev` and in the test engine. */
+  readonly isDevelopment?: boolean;
   /** Reports a journal mismatch to a replay check. */
   readonly onMismatch?: (mismatch: Mismatch) => void;
   /** Reports the name and the user function of each step to a replay check. */
@@ -203,6 +206,7 @@ export function systemEnvironment(
     callSites: options.callSites ?? true,
     labels: systemLabels,
     acknowledges: true,
+    isDevelopment: IN_DEVELOPMENT in options,
     contexts: systemContexts,
     left: systemLeft,
     listCache: new ListCache(),

@@ -40,7 +40,7 @@ interface Owner {
 }
 
 /** The attempt that started an execution. */
-interface StartingAttempt extends ListenerHost {
+export interface StartingAttempt extends ListenerHost {
   createOutput(send: (write: StreamWrite) => void): ExecutionOutput;
   readonly cancelledLater?: ((reason: CancelledError) => void) | undefined;
 }
@@ -153,7 +153,8 @@ export class Execution implements StepContext {
   abort(reason: unknown, now: number, blockMs = this.stopTimeoutMs): void {
     // Forward a cancellation to the attempt that started this execution. The function may be watching that attempt's
     // `ctx.cancelSignal`, and an attempt that has ended no longer receives cancellations from the engine.
-    if (isInstance(reason, CancelledError)) this.#attempt.cancelledLater?.(reason);
+    if (isInstance(reason, CancelledError) && reason.cancelReason !== "race")
+      this.#attempt.cancelledLater?.(reason);
     if (this.isAborted) return;
     this.blocksUntil = now + blockMs;
     this.stopBy = now + this.stopTimeoutMs;

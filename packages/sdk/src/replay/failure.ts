@@ -3,25 +3,28 @@
  * and log lines.
  */
 import {
+  abandonedStepsOf,
+  CANCEL_REASON_KEY,
+  cancelReasonOf,
   decodeValue,
   encodeValue,
   ErrorBehavior,
-  formatDuration,
-  INCOMPATIBLE_CODE,
-  MessageType,
-  nearestErrorClass,
-  PROTOCOL_VIOLATION,
-  registeredErrorClass,
-  UnstorableValueError,
-  withCauses,
   type ErrorMessage,
   type Failure,
+  formatDuration,
+  INCOMPATIBLE_CODE,
   type LogEntry,
+  MessageType,
+  nearestErrorClass,
   type NotificationResult,
+  PROTOCOL_VIOLATION,
+  registeredErrorClass,
   type StartMessage,
+  UnstorableValueError,
+  withCauses,
 } from "@holdfast/protocol";
 
-import { isError, isPauseError, TerminalError, textOf } from "../errors.ts";
+import { CancelledError, isError, isPauseError, TerminalError, textOf } from "../errors.ts";
 import type { Environment } from "./environment.ts";
 
 // -- failures in the journal -------------------------------------------------------------------------------------------
@@ -74,6 +77,9 @@ export function failureOf(error: TerminalError): Failure {
   for (const key of Object.keys(error)) {
     if (!OTHERWISE_STORED.has(key)) pushField(metadata, key, Reflect.get(error, key));
   }
+  // An enumerable field of this name belongs to the user's subclass, and is stored above.
+  if (typeof error.cancelReason === "string" && !Object.keys(error).includes("cancelReason"))
+    metadata.push([CANCEL_REASON_KEY, error.cancelReason]);
   pushStack(metadata, error);
   return { code: status, message: plainMessageOf(error), metadata };
 }
@@ -142,7 +148,7 @@ function nameOf(error: Error): string {
 }
 
 /** Returns the error to throw for a recorded failure: a TerminalError, or its original subclass if that class is registered. */
-export function errorOf(failure: Failure): TerminalError {
+export function errorOf(failure: Failure, isOfCallee = false): TerminalError {
   const metadata = new Map(failure.metadata ?? []);
   const name = metadata.get(NAME);
   const data = metadata.get(DATA);
@@ -158,6 +164,13 @@ export function errorOf(failure: Failure): TerminalError {
     Object.setPrototypeOf(error, errorClass.prototype as object);
   }
   if (name !== undefined && name !== error.name) define(error, "name", name);
+  const reason = cancelReasonOf(failure);
+  const isTimeout = reason === "timeout" || reason === "callee-timeout";
+  if (isOfCallee && (reason !== undefined || error instanceof CancelledError))
+    define(error, "cancelReason", isTimeout ? "callee-timeout" : "callee");
+  else if (reason !== undefined) define(error, "cancelReason", reason);
+  const abandoned = abandonedStepsOf(failure);
+  if (abandoned.length > 0) define(error, "abandonedSteps", abandoned);
   for (const [key, text] of metadata) {
     if (key.startsWith(FIELD)) define(error, key.slice(FIELD.length), decodeText(text), true);
   }

@@ -17,7 +17,9 @@ const MUST_BE_AWAITED: ReadonlySet<OperationKind> = new Set([
 ]);
 
 export function forgottenOf(unsettled: readonly Operation[]): Operation | undefined {
-  return unsettled.find(({ kind, promise }) => MUST_BE_AWAITED.has(kind) && !promise.awaited);
+  return unsettled.find(
+    ({ kind, promise, isPaused }) => MUST_BE_AWAITED.has(kind) && !isPaused && !promise.awaited,
+  );
 }
 
 export function refuseForgotten(forgotten: Operation | undefined): void {

@@ -160,6 +160,8 @@ const VERBS: ReadonlyMap<number, string> = new Map<number, string>([
   [MessageType.ReadList, "list.read"],
   [MessageType.EmitEvent, "emit"],
   [MessageType.RequestEvent, "waitFor"],
+  [MessageType.CancelCalls, "cancel calls"],
+  [MessageType.EndCalls, "fail"],
   [MessageType.Output, "return"],
 ]);
 

@@ -12,6 +12,7 @@
  * | `order`                       | hash of the order of `uuid`/`random` calls  | likewise, if both were called     |
  * | `labels METHOD`               | labels of the calls since the last entry    | from the second call on           |
  * | `signal NAME`                 | number of received signals with that name   | if changed                        |
+ * | `race`                        | winner of the last `ctx.race`               | with the next command             |
  *
  * A sequence that the command does not mention is not compared, because the invocation had not used any of its values.
  */
@@ -20,7 +21,8 @@ import type { Command, Header } from "@holdfast/protocol";
 import { HASH_MARK, type CallLabels } from "./call-labels.ts";
 import { CallOrder } from "./call-order.ts";
 import type { Shift } from "./mismatch.ts";
-import type { NamedSignals } from "./operations.ts";
+import type { NamedSignals } from "./named-signals.ts";
+import type { Awaited } from "./operations.ts";
 
 /** The methods of `ctx` whose result depends on the number of earlier calls. */
 type Method = "uuid" | "random" | "awakeable";
@@ -36,6 +38,7 @@ export type Doubt =
   | { readonly kind: "undo-removed"; readonly step: string };
 
 const LABELS = "labels ";
+const RACE = "race";
 const SIGNAL = "signal ";
 const FNV_PRIME = 0x01000193;
 
@@ -44,6 +47,8 @@ export class Positions {
   readonly #labels: CallLabels;
   #methods: Map<Method, CallOrder> | undefined = undefined;
   #order = 0;
+  /** The winners of the races since the last command. */
+  #winners: string[] | undefined = undefined;
   #doubt: Doubt | undefined = undefined;
   #hasUncounted = false;
 
@@ -65,11 +70,23 @@ export class Positions {
     if (method !== "awakeable") this.#order = Math.imul(this.#order ^ method.length, FNV_PRIME) >>> 0;
   }
 
+  raceWon(winner: Awaited): void {
+    const name =
+      winner.kind === "completion"
+        ? `operation ${winner.id}`
+        : winner.kind === "signal"
+          ? `awakeable ${winner.index}`
+          : JSON.stringify(winner.name);
+    (this.#winners ??= []).push(name);
+  }
+
   /** Returns the positions for a new command, if there are any. */
   record(): readonly Header[] | undefined {
     const received = this.#signals.takeReceivedNames();
-    if (this.#methods === undefined && received === undefined) return undefined;
-    const positions: Header[] = [];
+    const winner = this.#winners?.at(-1);
+    this.#winners = undefined;
+    if ((this.#methods ?? received ?? winner) === undefined) return undefined;
+    const positions: Header[] = winner === undefined ? [] : [[RACE, winner]];
     for (const name of received ?? []) positions.push([SIGNAL + name, String(this.#signals.consumed(name))]);
     if (this.#calls("uuid") > 0 && this.#calls("random") > 0)
       positions.push(["order", this.#order.toString(36)]);
@@ -85,13 +102,21 @@ export class Positions {
   compare(recorded: Command, command: Command, beganOnOlderSdk: boolean): Shift | undefined {
     const { positions, hasNoUndo, name = "" } = recorded;
     this.#signals.takeReceivedNames();
+    const winners = this.#winners;
+    this.#winners = undefined;
     this.#hasUncounted = positions === undefined && beganOnOlderSdk && this.#methods !== undefined;
     if (command.hasNoUndo === true && hasNoUndo !== true && !beganOnOlderSdk)
       this.#doubt ??= { kind: "undo-removed", step: name };
     if (positions === undefined) return undefined;
     let shift = this.#otherCalls(new Map(positions));
     for (const [key, value] of positions) {
-      if (key.startsWith(SIGNAL)) shift ??= this.#signalLeft(key.slice(SIGNAL.length), Number(value));
+      if (key === RACE && winners?.includes(value) === false)
+        shift ??= {
+          change: "changes the winner of a ctx.race",
+          detail: `${value} recorded, ${winners.at(-1)} now`,
+          isReordered: false,
+        };
+      else if (key.startsWith(SIGNAL)) shift ??= this.#signalLeft(key.slice(SIGNAL.length), Number(value));
       else if (key.startsWith(LABELS)) shift ??= this.#otherLabels(key.slice(LABELS.length) as Method, value);
     }
     return shift;

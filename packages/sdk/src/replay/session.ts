@@ -13,51 +13,45 @@
  * 2. Notifications are delivered.
  * 3. The handler issues commands, which are compared with the journal or sent.
  * 4. A cancellation rejects the pending operations, and makes a failure outside a step final.
- * 5. The handler finishes: its result is recorded, or its steps are undone.
+ * 5. The handler finishes (`ending.ts`).
  * 6. The attempt ends early, because the handler is only waiting.
  * 7. The attempt fails, and the session is closed.
  */
 import {
   ABORT_TIMEOUT,
-  CANCEL_SIGNAL,
-  HANDED_OVER,
-  KILLED,
-  MessageType,
-  SCHEMA_SIGNAL,
   type AwaitingSet,
+  CANCEL_SIGNAL,
+  type CancellationRule,
   type Command,
   type EngineEnd,
   type EngineMessage,
   type ErrorMessage,
+  HANDED_OVER,
   type InputCommand,
+  KILLED,
+  MessageType,
   type Notification,
-  type Result,
+  SCHEMA_SIGNAL,
   type SdkEnd,
   type SdkMessage,
   type StartMessage,
-  type Tags,
   type SuspensionFlags,
+  type Tags,
 } from "@holdfast/protocol";
 
 import type { StepContext } from "../context.ts";
 import { retryAfterMs } from "../definition/retry.ts";
-import {
-  CancelledError,
-  NestedOperationError,
-  readable,
-  terminalErrorOf,
-  TimeoutError,
-  type TerminalError,
-} from "../errors.ts";
-import type { StandardSchema } from "../standard-schema.ts";
+import { CancelledError, NestedOperationError, readable, TimeoutError } from "../errors.ts";
 import { guardedController } from "./abort-listeners.ts";
-import { Cancellations, storableFailureOf } from "./cancellations.ts";
+import { Cancellations } from "./cancellations.ts";
+import { inCleanup } from "./cleanup-view.ts";
 import { Commands, runCommand, type CallSites, type Entry, type IssuedCommand } from "./commands.ts";
+import { warnOfPendingWait } from "./development-warnings.ts";
 import { EndTriggers } from "./end-triggers.ts";
+import { Ending, RETURNED, type EndingOptions } from "./ending.ts";
 import type { Environment } from "./environment.ts";
 import { groupOf } from "./executions.ts";
 import {
-  failureOf,
   handlerError,
   isThrownError,
   logFailedAttempt,
@@ -65,50 +59,41 @@ import {
   logLateCall,
   logUnhandled,
   logWarning,
-  messageOf,
   protocolViolation,
   withNote,
-  withNotUndone,
 } from "./failure.ts";
-import { forgottenOf, refuseForgotten } from "./forgotten.ts";
 import { isCancel, isIncoming, mayAnswer, type Incoming } from "./incoming.ts";
+import type { NamedSignals } from "./named-signals.ts";
+import { OperationTable } from "./operation-table.ts";
 import {
   describeOperation,
   Operation,
-  OperationTable,
   type Awaited,
   type DurablePromise,
-  type NamedSignals,
   type OperationKind,
   type Reader,
 } from "./operations.ts";
 import { Positions } from "./positions.ts";
-import { checkResult } from "./result-check.ts";
+import { RunStep } from "./run-step.ts";
 import { isNote, SchemaNotes } from "./schema-notes.ts";
 import { valueFor } from "./start-values.ts";
 import type { StepOptions } from "./step-options.ts";
-import { RunStep, Steps } from "./steps.ts";
+import { Steps } from "./steps.ts";
 import { StoredValues } from "./stored-values.ts";
+import { StrictRule } from "./strict-rule.ts";
 import { decideEnd, type EndDecision } from "./suspension.ts";
 import { queueMicrotask } from "./turns.ts";
-import { undoAll, type Undoable } from "./undo.ts";
+import type { RunUndoStep } from "./undo.ts";
 
 /** The handler that a session runs. */
-export interface Program {
+export interface Program extends EndingOptions {
   readonly callSites: CallSites;
-  readonly output: StandardSchema | undefined;
+  readonly cancellation?: CancellationRule | undefined;
   /** True for the exclusive handlers of an object, of which only one runs at a time per key. */
   readonly isExclusive: boolean;
   /** Calls the handler, and then immediately calls `session.handlerStarted`. May throw, or return a promise. */
   invoke(session: Session, input: InputCommand): unknown;
 }
-
-type Outcome =
-  | { readonly kind: "returned"; readonly value: unknown }
-  /** The invocation fails with this error. */
-  | { readonly kind: "failed"; readonly error: TerminalError }
-  /** The attempt fails. The invocation is retried or paused. */
-  | { readonly kind: "threw"; readonly error: unknown };
 
 export class Session implements SdkEnd {
   readonly start: StartMessage;
@@ -118,19 +103,19 @@ export class Session implements SdkEnd {
   /** If set, collects the results of `ctx.since` in this attempt, by name. */
   sinceAnswers: Map<string, boolean> | undefined = undefined;
   readonly #engine: EngineEnd;
-  readonly #program: Program;
+  readonly program: Program;
   readonly #commands: Commands;
   readonly #operations = new OperationTable();
   readonly namedSignals: NamedSignals = this.#operations.named;
   readonly positions: Positions;
   readonly #steps: Steps;
-  #isOver = false;
+  isOver = false;
 
   constructor(start: StartMessage, engine: EngineEnd, environment: Environment, program: Program) {
     this.start = start;
     this.environment = environment;
     this.#engine = engine;
-    this.#program = program;
+    this.program = program;
     this.values = new StoredValues(start, environment, (error) => this.failWith(error));
     this.positions = new Positions(this.#operations.named, environment.labels);
     this.#commands = new Commands(start, environment, program.callSites, this.positions);
@@ -147,6 +132,10 @@ export class Session implements SdkEnd {
       },
       this.notes,
     );
+    this.#ending = new Ending(this, program, this.#commands, this.#operations, this.#steps);
+    // A recorded first command overrides this.
+    if (start.endsCalls === true || program.cancellation === "strict")
+      this.#commands.cancellation = program.cancellation ?? "once";
     this.#entriesMissing = start.knownEntries;
     environment.left.attemptBegins(this);
     if (start.knownEntries < 1) this.#refuse("a journal must contain at least the input entry");
@@ -161,7 +150,7 @@ export class Session implements SdkEnd {
   }
 
   setTags(tags: Tags): void {
-    if (!this.#isOver) this.#engine.receive({ type: MessageType.SetTags, tags });
+    if (!this.isOver) this.#engine.receive({ type: MessageType.SetTags, tags });
   }
 
   unhandledRejection(reason: unknown): void {
@@ -174,7 +163,7 @@ export class Session implements SdkEnd {
   #input: InputCommand | undefined = undefined;
 
   receive(message: EngineMessage): void {
-    if (this.#isOver) return;
+    if (this.isOver) return;
     if (message.type === MessageType.SuspendRequest) {
       this.#steps.isDraining ||= message.drains === true;
       this.#triggers.request(message.early);
@@ -199,7 +188,7 @@ export class Session implements SdkEnd {
   }
 
   abort(reason: string): void {
-    if (this.#isOver) return;
+    if (this.isOver) return;
     if (reason === HANDED_OVER) this.#steps.leave();
     const message = `the attempt was aborted: ${reason}`;
     this.#close(reason === ABORT_TIMEOUT ? new TimeoutError(message) : new Error(message), reason !== KILLED);
@@ -216,25 +205,28 @@ export class Session implements SdkEnd {
   }
 
   #begin(): void {
-    if (this.#isOver) return;
+    if (this.isOver) return;
     const input = this.#input;
     if (input === undefined) {
       this.#end(protocolViolation("a journal without an input"));
       return;
     }
+    this.namedSignals.isAlwaysToNewest = this.#commands.cancellation !== undefined;
+    if (this.#commands.cancellation === "strict")
+      this.cancellations.strict = new StrictRule(this, this.#ending, this.#operations);
     if (this.#known === 0 && this.#commands.remaining === 0) this.#steps.release();
     const { contexts } = this.environment;
-    const invoke = (): unknown => this.#program.invoke(this, input);
+    const invoke = (): unknown => this.program.invoke(this, input);
     let result: unknown;
     try {
       result = contexts === undefined ? invoke() : contexts.runHandler(this, invoke);
     } catch (error) {
-      this.#finish({ kind: "threw", error });
+      this.#ending.finish({ kind: "threw", error });
       return;
     }
     Promise.resolve(result).then(
-      (value) => this.#finish({ kind: "returned", value }),
-      (error: unknown) => this.#finish({ kind: "threw", error }),
+      (value) => this.#ending.finish({ kind: "returned", value }),
+      (error: unknown) => this.#ending.finish({ kind: "threw", error }),
     );
   }
 
@@ -245,8 +237,7 @@ export class Session implements SdkEnd {
   #next = 0;
   /** The number of notifications from the stored journal that have not been delivered. */
   #known = 0;
-  /** The number of delivered notifications. `#places` holds the 1-based journal position of each stored notification. */
-  #delivered = 0;
+  /** The 1-based journal position of each stored notification. */
   #places: number[] | undefined = undefined;
   #hasHandlerStarted = false;
   #isDeliveryScheduled = false;
@@ -282,7 +273,7 @@ export class Session implements SdkEnd {
 
   /** Returns true if all notifications that the handler has received are among the first `entries` entries of the journal. */
   isWithin(entries = 0): boolean {
-    const place = this.#delivered === 0 ? 1 : this.#places?.[this.#delivered - 1];
+    const place = this.#operations.position === 0 ? 1 : this.#places?.[this.#operations.position - 1];
     return place !== undefined && place <= entries;
   }
 
@@ -297,12 +288,14 @@ export class Session implements SdkEnd {
 
   #enqueue(message: Incoming): void {
     this.#queue.push(message);
-    if (isCancel(message)) this.#cancels.enqueue();
+    if (message.type === MessageType.CallCompletion) this.#commands.pendingCalls -= 1;
+    else if (message.type === MessageType.Signal && isCancel(message))
+      this.cancellations.enqueue(message.reason);
   }
 
   /** Call when deliveries are no longer blocked, or when a new wait may match a signal that arrived early. */
   #continueDeliveries(): void {
-    if (this.#hasHandlerStarted && !this.#isOver && !this.#isDeliveryScheduled && this.#hasUndelivered)
+    if (this.#hasHandlerStarted && !this.isOver && !this.#isDeliveryScheduled && this.#hasUndelivered)
       this.#deliverWhenQuiet();
   }
 
@@ -310,7 +303,7 @@ export class Session implements SdkEnd {
     this.#isDeliveryScheduled = true;
     this.environment.turns.whenQuiet(() => {
       this.#isDeliveryScheduled = false;
-      if (this.#isOver || !this.#hasUndelivered || this.#holds > 0) return;
+      if (this.isOver || !this.#hasUndelivered || this.#holds > 0) return;
       this.#deliverNext();
       const isHeld = this.#cancellations?.isHeld === true && !this.#operations.named.hasWanted;
       if (this.#hasUndelivered && !isHeld) this.#deliverWhenQuiet();
@@ -328,7 +321,7 @@ export class Session implements SdkEnd {
     if (message === undefined || (isCancel(message) && this.#holdCancel())) return;
     this.#queue[this.#next] = undefined;
     this.#next += 1;
-    this.#delivered += 1;
+    this.#operations.position += 1;
     if (this.#next === this.#queue.length) {
       this.#queue = [];
       this.#next = 0;
@@ -378,7 +371,7 @@ export class Session implements SdkEnd {
    */
   async inTurn<Value>(work: Promise<Value>): Promise<Value> {
     this.#holds += 1;
-    const turn = Promise.allSettled([this.#lastHold, work]).then(() => this.#whenQuiet());
+    const turn = Promise.allSettled([this.#lastHold, work]).then(() => this.whenQuiet());
     this.#lastHold = turn;
     await turn;
     this.#holds -= 1;
@@ -396,7 +389,7 @@ export class Session implements SdkEnd {
   }
 
   /** Resolves once all currently runnable code has run. */
-  #whenQuiet(): Promise<void> {
+  whenQuiet(): Promise<void> {
     return new Promise((resolve) => this.environment.turns.whenQuiet(resolve));
   }
 
@@ -421,8 +414,8 @@ export class Session implements SdkEnd {
       throw new NestedOperationError(
         `${what} cannot be used inside a ctx.run step, because a step is recorded as a single result. ${advice}`,
       );
-    if (!this.#reportsLateCall) return;
-    this.#reportsLateCall = false;
+    if (!this.#ending.reportsLateCall) return;
+    this.#ending.reportsLateCall = false;
     logLateCall(this, what);
   }
 
@@ -433,7 +426,7 @@ export class Session implements SdkEnd {
 
   /** Allocates the first completion id of a command that has two. */
   nextCompletionId(entry: Entry): number {
-    return this.#ignores(entry) ? 0 : this.#takeCompletionId();
+    return this.refuses() || this.#ignores(entry) ? 0 : this.#takeCompletionId();
   }
 
   #takeCompletionId(): number {
@@ -442,7 +435,8 @@ export class Session implements SdkEnd {
   }
 
   #ignores(entry: Entry | undefined): boolean {
-    return this.#isOver || (this.#isFinishing && entry !== undefined);
+    if (!this.#ending.hasBegun || entry === undefined) return this.isOver;
+    return !(this.isInCleanup && this.strict?.isOpen === true);
   }
 
   /**
@@ -452,10 +446,12 @@ export class Session implements SdkEnd {
    * @param entry The SDK function that the user called, or undefined for commands that the SDK issues itself.
    */
   issue(command: IssuedCommand, entry?: Entry): Command | undefined {
+    if (entry !== undefined && this.refuses()) return this.strict?.throwUnlessThrottled();
     if (this.#ignores(entry)) return undefined;
     const recorded = this.#commands.peek();
     if (recorded === undefined) {
       this.#hasAddedEntries = true;
+      if (this.isInCleanup) (command as { isCleanup?: true }).isCleanup = true;
       this.#commands.add(command, entry);
       this.#send(command);
       return command;
@@ -475,6 +471,16 @@ export class Session implements SdkEnd {
     read: Reader<Value>,
     entry: Entry,
   ): Operation<Value> {
+    // Once the handler is stopped or has ended, only a wait in its cleanup can need another event.
+    if (
+      kind === "event request" &&
+      this.strict !== undefined &&
+      !this.isInCleanup &&
+      (this.refuses() || this.#ending.hasBegun)
+    )
+      if (this.namedSignals.needs(name))
+        return inCleanup(this, () => this.request(kind, name, build, read, entry));
+    if (this.refuses()) return this.refused(kind, name);
     const completionId = this.nextCompletionId(entry);
     const operation = new Operation(kind, name, { kind: "completion", id: completionId }, read);
     if (this.#cancellations?.rejects(operation as Operation) === true) return operation;
@@ -485,20 +491,37 @@ export class Session implements SdkEnd {
       operation.endsAt = elapsed() + issued.wakeUpAt - now();
       this.#noteWait(operation.endsAt);
     }
-    this.#operations.add(operation as Operation);
-    this.#reconsiderEnd();
+    this.register(operation as Operation);
     return operation;
   }
 
   /** Starts an operation that has no command of its own, such as a wait for a signal or an awakeable. */
   expect<Value>(kind: OperationKind, name: string, awaits: Awaited, read: Reader<Value>): Operation<Value> {
+    if (this.isStopped) return this.refused(kind, name);
     const operation = new Operation(kind, name, awaits, read);
-    if (!this.#isOver && this.#cancellations?.rejects(operation as Operation) !== true) {
-      this.#operations.add(operation as Operation);
-      if (awaits.kind !== "completion") this.#continueDeliveries();
-      this.#reconsiderEnd();
-    }
+    if (!this.isOver && this.#cancellations?.rejects(operation as Operation) !== true)
+      this.register(operation as Operation);
     return operation;
+  }
+
+  register(operation: Operation): void {
+    operation.isCleanup = this.isInCleanup;
+    this.#operations.add(operation);
+    if (operation.awaits.kind !== "completion") this.#continueDeliveries();
+    this.#reconsiderEnd();
+  }
+
+  /** Pauses the loser of a race. */
+  pause(operation: Operation): void {
+    if (operation.isPaused) return;
+    const restore = this.namedSignals.withdraw(operation);
+    this.#triggers.clearObstacle();
+    this.#continueDeliveries();
+    operation.pause(() => {
+      restore?.();
+      this.#continueDeliveries();
+      this.#reconsiderEnd();
+    });
   }
 
   /** Runs a step, or returns its recorded result. */
@@ -509,6 +532,9 @@ export class Session implements SdkEnd {
     entry?: Entry,
     undoes?: RunStep,
   ): DurablePromise<unknown> {
+    if (entry !== undefined && this.refuses()) return this.refused("run", name).promise;
+    if (this.environment.isDevelopment === true && this.program.warnings !== false)
+      warnOfPendingWait(this, name, this.namedSignals.findAwaited());
     const completionId = this.#ignores(entry) ? 0 : this.#takeCompletionId();
     const place = this.values.step(completionId);
     const read = this.values.reader(place);
@@ -531,11 +557,14 @@ export class Session implements SdkEnd {
       undoes,
     });
     const command = runCommand(completionId, name, options?.undo !== undefined, undoes?.completionId);
+    step.followsCancel = this.isCancelBehind;
+    operation.isCleanup = this.isInCleanup;
+    if (completionId === 0) this.#steps.abandoned.push(step);
     if (this.issue(command, entry) === undefined) return operation.promise;
     if (undoes !== undefined) this.#steps.hasBegunUndo = true;
     operation.step = step;
     this.#operations.add(operation);
-    if (options?.undo !== undefined) this.#undoables.push({ step, undo: options.undo });
+    if (options?.undo !== undefined) this.#ending.undoables.push({ step, undo: options.undo });
     if (operation.isCancelled) step.drop(new CancelledError());
     if (operation.isSettled) return operation.promise;
     this.#steps.add(step);
@@ -562,7 +591,7 @@ export class Session implements SdkEnd {
   }
 
   #send(message: SdkMessage): void {
-    if (this.#isOver) return;
+    if (this.isOver) return;
     if (message.type !== MessageType.Output) this.notes.flush();
     this.#engine.receive(message);
   }
@@ -577,7 +606,7 @@ export class Session implements SdkEnd {
    * waits for `replayGraceMs` before it reports a mismatch.
    */
   #checkReplay(): void {
-    if (this.#isOver || this.#holds > 0) return;
+    if (this.isOver || this.#holds > 0) return;
     if (this.#commands.remaining > 0) {
       this.#beginGrace();
       return;
@@ -609,9 +638,46 @@ export class Session implements SdkEnd {
 
   #cancellations: Cancellations | undefined = undefined;
 
-  get #cancels(): Cancellations {
-    this.#cancellations ??= new Cancellations(this.#commands, this.#operations, this.#steps, this.#undoables);
+  get cancellations(): Cancellations {
+    this.#cancellations ??= new Cancellations(
+      this.#commands,
+      this.#operations,
+      this.#steps,
+      this.#ending.undoables,
+    );
     return this.#cancellations;
+  }
+
+  /** True during a call through `cleanupView`. */
+  isInCleanup = false;
+
+  get strict(): StrictRule | undefined {
+    return this.#cancellations?.strict;
+  }
+
+  /** True if the strict rule rejects new operations. */
+  get isStopped(): boolean {
+    return this.strict?.error !== undefined && !this.isInCleanup;
+  }
+
+  /**
+   * Like `isStopped`, but for an operation with a command. If the next recorded command follows a cancellation, the first run
+   * was stopped here, during an unrecorded wait that was shorter in this replay.
+   */
+  refuses(): boolean {
+    if (this.strict === undefined || this.isInCleanup) return false;
+    const isOverdue =
+      this.isCancelAhead && !this.#ending.hasBegun && (this.#commands.peek()?.cancelsBefore ?? 0) > 0;
+    if (isOverdue && !this.isStopped) this.cancellations.interrupt();
+    return this.isStopped;
+  }
+
+  /** Returns an operation that the strict rule has rejected. It uses no completion id. */
+  refused<Value>(kind: OperationKind, name: string): Operation<Value> {
+    if (kind === "run") this.#steps.abandoned.push({ name, followsCancel: true });
+    const operation = new Operation(kind, name, { kind: "completion", id: 0 }, () => undefined as Value);
+    this.strict?.reject(operation as Operation);
+    return operation;
   }
 
   /** True if a cancellation is queued for the handler. */
@@ -629,31 +695,31 @@ export class Session implements SdkEnd {
   }
 
   get cancelSignal(): AbortSignal {
-    return this.#cancels.signal;
+    return this.cancellations.signal;
   }
 
   /** Returns true if the next cancellation must wait. Code that never reissues the preceding commands fails with a mismatch. */
   #holdCancel(): boolean {
     this.#endGrace();
-    if (this.#cancels.hold()) this.#beginGrace();
+    if (this.cancellations.hold()) this.#beginGrace();
     else this.#checkReplayWhenQuiet();
-    return this.#cancels.isHeld;
+    return this.cancellations.isHeld;
   }
 
   #cancel(): void {
-    const outcome = this.#cancels.dequeue();
+    const outcome = this.cancellations.dequeue();
     if (this.#failure !== undefined) this.#fail(this.#failure);
-    if (this.#isFinishing && outcome === undefined) return; // Undo functions and the like are not interrupted.
-    this.#cancels.interrupt();
-    if (outcome !== undefined) this.#failTerminally(outcome).catch((error) => this.failWith(error));
+    if (this.#ending.hasBegun && outcome === undefined) return; // Undo functions and the like are not interrupted.
+    this.cancellations.interrupt();
+    if (outcome !== undefined) this.#ending.fail(outcome);
   }
 
   /** Ends a cancelled invocation whose handler has failed, possibly before it was called. */
   #endAsCancelled(error: ErrorMessage): void {
-    this.#isFinishing = this.#hasHandlerStarted = true;
+    this.#ending.hasBegun = this.#hasHandlerStarted = true;
     this.#failure = undefined;
-    const outcome = this.#cancels.beginEnding(error);
-    if (outcome !== undefined) this.#failTerminally(outcome).catch((thrown) => this.failWith(thrown));
+    const outcome = this.cancellations.beginEnding(error);
+    if (outcome !== undefined) this.#ending.fail(outcome);
     this.#continueDeliveries();
     this.#checkReplayWhenQuiet();
   }
@@ -669,106 +735,22 @@ export class Session implements SdkEnd {
 
   /** A hook that awaits cleanup before the output is recorded, because no later replay could complete that cleanup. */
   beforeOutput: (() => Promise<void>) | undefined = undefined;
-  /** Steps with an undo function, in the order in which they started. */
-  readonly #undoables: Array<Undoable<RunStep>> = [];
-  /** True while the handler's result is being recorded. Abandoned branches of the handler can no longer issue commands. */
-  #isFinishing = false;
-  /** True if the handler has finished and will not be retried, and no later `ctx` call has been logged yet. */
-  #reportsLateCall = false;
+  readonly #ending: Ending;
 
-  #finish(result: Outcome): void {
-    if (this.#isOver || this.#cancellations?.isEnding === true) return;
-    this.#isFinishing = true;
-    const outcome = result.kind === "threw" ? { ...result, error: readable(result.error) } : result;
-    const terminal = outcome.kind === "threw" ? terminalErrorOf(outcome.error) : undefined;
-    this.#reportsLateCall = outcome.kind === "returned" || terminal !== undefined;
-    if (terminal !== undefined) this.#steps.drop(terminal);
-    // The promise can be ignored, because `#conclude` reports its own errors.
-    void this.#conclude(terminal === undefined ? outcome : { kind: "failed", error: terminal });
-  }
-
-  async #conclude(outcome: Outcome): Promise<void> {
-    const { output } = this.#program;
-    try {
-      // An attempt may have been lost between its output and its End message. Schemas may give different results now, so
-      // keep the recorded output.
-      const recorded = output !== undefined || this.notes.hasJudged ? this.peekRecorded() : undefined;
-      if (recorded?.type === MessageType.Output && outcome.kind !== "threw") {
-        this.issue(recorded);
-        this.#complete();
-      } else if (outcome.kind === "returned") await this.#succeedOrCancel(outcome.value);
-      else if (outcome.kind === "failed") await this.#failTerminally(outcome.error);
-      else throw outcome.error;
-    } catch (error) {
-      this.failWith(error);
-    }
-  }
-
-  /** Records the result. If that fails and a cancellation has arrived, ends the invocation as cancelled. */
-  async #succeedOrCancel(value: unknown): Promise<void> {
-    try {
-      // If an earlier attempt started the undo steps, continue them, even if the result is now valid.
-      if (!this.#isCancelled || !this.#cancels.isUndoNext) return await this.#succeed(value);
-    } catch (error) {
-      if (!this.#isCancelled) throw error;
-      this.warn(`ending as cancelled, because the result cannot be recorded: ${messageOf(error)}`);
-    }
-    this.#finish({ kind: "threw", error: new CancelledError() });
-  }
-
-  async #succeed(value: unknown): Promise<void> {
-    // Before reporting an unawaited operation, let runnable code finish. Another branch may be about to await it.
-    if (forgottenOf(this.#operations.unsettled()) !== undefined) await this.#whenQuiet();
-    refuseForgotten(forgottenOf(this.#operations.unsettled()));
-    this.#forgetWaits();
-    const { output } = this.#program;
-    const checked = output === undefined ? value : (await checkResult(this.notes, output, value)).value;
-    const bytes = this.values.encode(checked, "result of the handler", this.values.output());
-    if (this.#cancellations?.isEnding !== true) this.#output({ kind: "value", value: bytes });
-  }
-
-  async #failTerminally(error: TerminalError): Promise<void> {
-    this.#forgetWaits();
-    const recorded = this.#cancellations?.skipToRecordedOutput();
-    if (recorded !== undefined) return this.#output(recorded.result);
-    const notUndone = await undoAll(this.#undoables, this.values, (step, name, run, options) => {
-      if (!this.#isCancelled) return this.run(name, run, options, undefined, step);
-      this.#lastCompletionId = this.#cancels.skipToUndo(this.#lastCompletionId, step.completionId);
+  runUndo(undoes: RunStep, ...[name, run, options]: Parameters<RunUndoStep>): Promise<unknown> {
+    if (this.#isCancelled || this.strict !== undefined) {
+      this.#lastCompletionId = this.cancellations.skipToUndo(this.#lastCompletionId, undoes.completionId);
       this.#checkReplayWhenQuiet(); // The last recorded commands may have been skipped.
-      return this.run(name, run, options, undefined, step);
-    });
-    const failure = this.#isCancelled ? storableFailureOf(error) : failureOf(error);
-    if (notUndone.length > 0) this.warn(`these steps were not undone: ${notUndone.join("; ")}`);
-    this.#output({ kind: "failure", failure: withNotUndone(failure, notUndone) });
-  }
-
-  /** Withdraws all waits. The handler has returned, so no code should resume when they complete. */
-  #forgetWaits(): void {
-    for (const operation of this.#operations.unsettled()) operation.withdraw();
-  }
-
-  #output(result: Result): void {
-    const { beforeOutput } = this;
-    const recorded = this.#cancellations?.skipToRecordedOutput();
-    // If the next recorded command is a step, the output is a mismatch and the undo steps will run. Skip `beforeOutput` in
-    // that case, because it deletes rows that the undo steps need.
-    if (beforeOutput === undefined || (this.#isCancelled && this.peekRecorded()?.type === MessageType.Run)) {
-      if (this.issue(recorded ?? { type: MessageType.Output, result }) !== undefined) this.#complete();
-    } else {
-      this.beforeOutput = undefined;
-      this.#steps.close(RETURNED, false);
-      beforeOutput()
-        .then(() => this.#output(result))
-        .catch((error: unknown) => this.failWith(error));
     }
+    return this.run(name, run, options, undefined, undoes);
   }
 
   /** Ends the attempt, and completes the invocation with its recorded output. */
-  #complete(): void {
-    if (this.#isOver) return;
+  complete(): void {
+    if (this.isOver) return;
     this.#engine.receive({ type: MessageType.End });
     this.#close(undefined);
-    if (!this.#program.isExclusive) this.environment.left.forget(this.#steps.group);
+    if (!this.program.isExclusive) this.environment.left.forget(this.#steps.group);
   }
 
   // -- 6. ending the attempt early ------------------------------------------------------------------------------------
@@ -794,11 +776,11 @@ export class Session implements SdkEnd {
   }
 
   #decideWhenQuiet(): void {
-    if (this.#isDecisionScheduled || this.#isOver) return;
+    if (this.#isDecisionScheduled || this.isOver) return;
     this.#isDecisionScheduled = true;
     this.environment.turns.whenQuiet(() => {
       this.#isDecisionScheduled = false;
-      if (this.#isOver) return;
+      if (this.isOver) return;
       // An earlier `whenQuiet` callback in the same round may have delivered a notification.
       if (this.#isInMotion) this.#decideWhenQuiet();
       else if (this.#isUpToDate && !this.#triggers.hasObstacle) this.#decide();
@@ -896,8 +878,8 @@ export class Session implements SdkEnd {
 
   /** Handles a failure outside a step. */
   #fail(error: ErrorMessage): void {
-    if (this.#isOver || this.#cancellations?.waitingOutcome !== undefined) return;
-    const verdict = this.#cancellations?.judge(error);
+    if (this.isOver || this.#cancellations?.waitingOutcome !== undefined) return;
+    const verdict = this.#cancellations?.judge(error, this.#ending.hasBegun);
     if (verdict === "final") return this.#endAsCancelled(error);
     if (isThrownError(error) && this.#mustWaitForSteps()) {
       this.#failure = error;
@@ -933,10 +915,11 @@ export class Session implements SdkEnd {
    * true, the next attempt waits until this attempt's functions have finished.
    */
   #close(abortReason: Error | undefined, blocks = abortReason !== undefined): void {
-    this.#isOver = true;
+    this.isOver = true;
     this.environment.left.attemptEnds(this);
     this.#endGrace();
     this.notes.close();
+    this.strict?.close();
     this.#stopPatience?.();
     this.#steps.close(abortReason ?? RETURNED, blocks);
     if (abortReason === undefined) return;
@@ -947,4 +930,3 @@ export class Session implements SdkEnd {
 
 // Created once, because capturing a stack would cost more than the rest of an attempt.
 const SUSPENDED = new Error("the attempt was suspended");
-const RETURNED = new Error("the handler has returned");

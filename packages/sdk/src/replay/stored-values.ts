@@ -74,8 +74,10 @@ export class StoredValues {
 
   /** Returns a reader for results that contain a user value at this location. */
   reader(place: ValuePlace): Reader<unknown> {
-    return (result) =>
-      result.kind === "value" ? this.decode(result.value, place) : readWithoutValue(result);
+    return (result) => {
+      if (result.kind === "failure") throw errorOf(result.failure, place.kind === "output");
+      return result.kind === "value" ? this.decode(result.value, place) : readWithoutValue(result);
+    };
   }
 
   step(completionId: number): ValuePlace {

@@ -6,7 +6,7 @@ import { ErrorBehavior, type ErrorMessage } from "@holdfast/protocol";
 
 import type { Environment } from "./environment.ts";
 import type { Operation } from "./operations.ts";
-import type { RunStep } from "./steps.ts";
+import type { RunStep } from "./run-step.ts";
 
 export interface Waiting {
   readonly environment: Environment;

@@ -27,7 +27,9 @@ function endpointIn(
     log === undefined ? { release } : { log, release },
     // With a simulated clock, process exit is also simulated, so a restarted engine must not see the previous engine's
     // executions.
-    clock === undefined ? {} : { ...timeOf(clock), left: new LeftExecutions(), awaitedSchemas, isWatched },
+    clock === undefined
+      ? {}
+      : { ...timeOf(clock), left: new LeftExecutions(), awaitedSchemas, isWatched, isDevelopment: true },
   );
 }
 

@@ -51,7 +51,7 @@ const TICKETS_MAX = 100;
 const CLEAN_UP_MS_MAX = 1_000;
 
 /** For each attempt, a promise that resolves when all deletions started so far have finished. */
-const removals = new WeakMap<Session, Promise<void>>();
+const removals = new WeakMap<Session["start"], Promise<void>>();
 
 /**
  * Runs `work` in a transaction on your database and commits it exactly once, even if the process dies after the commit or an
@@ -183,9 +183,9 @@ async function withTicket(plan: Plan, { retry }: Limits, steps: StepRunner): Pro
  */
 function cleanUp(session: Session, remove: () => Promise<void>): void {
   if (session.start.isTrial === true) return;
-  const all = Promise.all([removals.get(session), remove()]);
+  const all = Promise.all([removals.get(session.start), remove()]);
   removals.set(
-    session,
+    session.start,
     all.then(() => undefined),
   );
   session.beforeOutput ??= async () => {
@@ -194,7 +194,7 @@ function cleanUp(session: Session, remove: () => Promise<void>): void {
     const stop = timers.set(CLEAN_UP_MS_MAX, late.resolve);
     // A test engine waits for this cleanup before it advances its clock, as it does for an asynchronous schema.
     awaitedSchemas?.add(late);
-    await Promise.race([removals.get(session), late.promise]);
+    await Promise.race([removals.get(session.start), late.promise]);
     awaitedSchemas?.delete(late);
     stop();
   };

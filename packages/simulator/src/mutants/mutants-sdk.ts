@@ -73,14 +73,14 @@ export const sdkMutants: readonly Mutant[] = [
   {
     name: "undo-beside-its-step",
     breaks: "A step is undone while its aborted function is still running.",
-    file: `${REPLAY}steps.ts`,
+    file: `${REPLAY}run-step.ts`,
     find: "const undone = this.#undoes === undefined ? [] : this.#undoes.#left.filter(isExecuting);",
     replace: "const undone: Execution[] = [];",
   },
   {
     name: "step-repeated-beside-itself",
     breaks: "A step is executed again while an abandoned execution is still running.",
-    file: `${REPLAY}steps.ts`,
+    file: `${REPLAY}run-step.ts`,
     find: "return [...this.#left, ...earlierCalls].filter(",
     replace: "return earlierCalls.filter(",
   },
@@ -88,7 +88,7 @@ export const sdkMutants: readonly Mutant[] = [
     name: "next-call-beside-the-last",
     breaks:
       "An object's next call executes a step while a step of the previous, failed call is still running.",
-    file: `${REPLAY}steps.ts`,
+    file: `${REPLAY}run-step.ts`,
     find: "return [...this.#left, ...earlierCalls].filter(",
     replace: "return this.#left.filter(",
   },
@@ -117,8 +117,8 @@ export const sdkMutants: readonly Mutant[] = [
   {
     name: "signal-for-the-oldest-wait",
     breaks: "A signal is delivered to a wait from an earlier round that has already lost its race.",
-    file: `${REPLAY}operations.ts`,
-    find: "toNewest === true ? takeNewest(waits) : takeOldest(waits)",
+    file: `${REPLAY}named-signals.ts`,
+    find: "isToNewest ? takeNewest(waits) : takeOldest(waits)",
     replace: "takeOldest(waits)",
   },
   {
@@ -174,13 +174,13 @@ export const sdkMutants: readonly Mutant[] = [
     name: "cleaning-up-interrupted",
     breaks: "A cancellation interrupts the undo of steps after a failure.",
     file: `${REPLAY}session.ts`,
-    find: "if (this.#isFinishing && outcome === undefined) return; // Undo functions and the like are not interrupted.",
+    find: "if (this.#ending.hasBegun && outcome === undefined) return; // Undo functions and the like are not interrupted.",
     replace: "",
   },
   {
     name: "drain-begins-steps",
     breaks: "A process that is shutting down keeps starting steps until it has to interrupt one.",
-    file: `${REPLAY}steps.ts`,
+    file: `${REPLAY}run-step.ts`,
     find: "if (this.#steps.isDraining) {",
     replace: "if (false) {",
   },
@@ -196,7 +196,7 @@ export const sdkMutants: readonly Mutant[] = [
     name: "replayed-state-remembered",
     breaks: "State that an earlier attempt fetched is treated as the current state.",
     file: "packages/sdk/src/context/state.ts",
-    find: "this.#isExclusive && !isReplay && !this.#isComplete",
-    replace: "this.#isExclusive && !this.#isComplete",
+    find: "this.#isExclusive && !isReplay && !this.#cache.isComplete",
+    replace: "this.#isExclusive && !this.#cache.isComplete",
   },
 ];

@@ -1,0 +1,119 @@
+/**
+ * Implements `ctx.race`. The winner is the operation whose result is first in the journal, so it does not depend on how far
+ * a replay has read when the race starts.
+ */
+import { MessageType } from "@holdfast/protocol";
+
+import type { RaceOptions } from "../context.ts";
+import { RACE_OPTIONS } from "../definition/option-names.ts";
+import { CancelledError, shown, UsageError } from "../errors.ts";
+import type { Entry } from "../replay/commands.ts";
+import { excuseRejection, linkOf } from "../replay/derived-promise.ts";
+import { DurablePromise, type Operation } from "../replay/operations.ts";
+import { checkOptionNames } from "../replay/option-warnings.ts";
+import type { RunStep } from "../replay/run-step.ts";
+import type { Session } from "../replay/session.ts";
+import { DurableNamedPromise } from "./named-promise.ts";
+
+interface Contestant {
+  readonly promise: Promise<unknown>;
+  readonly operation: Operation;
+  /** The uses of the operation that `promise` accounts for. Any further use belongs to code outside the race. */
+  readonly uses: number;
+}
+
+export function race(
+  session: Session,
+  given: unknown,
+  options: RaceOptions | undefined,
+  entry: Entry,
+): Promise<unknown> {
+  checkOptionNames(session, options, RACE_OPTIONS, "ctx.race");
+  const values = Symbol.iterator in Object(given) ? [...(given as Iterable<unknown>)] : [];
+  for (const value of values) if (value instanceof Promise) excuseRejection(value);
+  if (session.isStopped) return session.refused("sleep", "").promise;
+  if (values.length === 0)
+    throw new UsageError(
+      'ctx.race requires at least one operation: ctx.race([ctx.signal("stop"), ctx.sleep("1h")]).',
+    );
+  const contestants = values.map(contestantOf);
+  const cancels = options?.cancelLosers === true;
+  if (
+    cancels &&
+    session.start.endsCalls !== true &&
+    contestants.some(({ operation }) => operation.kind === "call")
+  )
+    throw new UsageError("This server cannot cancel the calls that lose a race. Upgrade the server.");
+  return run(session, contestants, cancels ? entry : undefined);
+}
+
+function contestantOf(value: unknown, index: number): Contestant {
+  const promise = (
+    value instanceof DurableNamedPromise ? value.then((same) => same) : value
+  ) as Promise<unknown>;
+  const link = linkOf(promise);
+  const operation =
+    promise instanceof DurablePromise ? promise.operation : (link?.source as Operation | undefined);
+  if (promise !== value) excuseRejection(promise);
+  if (operation !== undefined && operation.kind !== "state")
+    return { promise, operation, uses: link?.uses ?? 0 };
+  throw new UsageError(
+    `ctx.race cannot use the item at index ${index} (${shown(value)}). Pass the promise of one step, call, sleep or wait, optionally with .then(). ` +
+      "To race an async function, a transaction or another race, move it into a handler and pass ctx.call.",
+  );
+}
+
+/** `cancelledBy` is set if the losers are cancelled. */
+async function run(
+  session: Session,
+  contestants: readonly Contestant[],
+  cancelledBy: Entry | undefined,
+): Promise<unknown> {
+  let first = earliest(session, contestants);
+  if (first === undefined) {
+    // The session delivers one result at a time, so the losers are paused before a second one can arrive.
+    const arrival = Promise.withResolvers<void>();
+    const parts = contestants.flatMap(({ operation }) => operation.parts);
+    for (const part of parts) part.enterRace(arrival.resolve);
+    await arrival.promise;
+    for (const part of parts) part.races?.delete(arrival.resolve);
+    first = earliest(session, contestants) as First;
+  }
+  const { contestant: winner, part } = first;
+  if (part.isCancelled) return await winner.promise;
+  session.positions.raceWon(part.awaits);
+  part.resume();
+  session.namedSignals.deliverTo(part);
+  // Count the race as a use now, so that another race of this round does not pause the winner.
+  winner.operation.use();
+  for (const { operation, uses } of contestants) {
+    if (operation === winner.operation) continue;
+    if (operation.uses === uses && (operation.races?.size ?? 0) === 0)
+      for (const each of operation.parts) session.pause(each);
+    if (cancelledBy !== undefined) cancel(session, operation, cancelledBy);
+  }
+  return await winner.promise;
+}
+
+type First = { readonly contestant: Contestant; readonly part: Operation; readonly position: number };
+
+function earliest({ namedSignals }: Session, contestants: readonly Contestant[]): First | undefined {
+  let first: First | undefined;
+  for (const contestant of contestants) {
+    for (const part of contestant.operation.parts) {
+      const position = part.position ?? namedSignals.positionFor(part);
+      if (position !== undefined && (first === undefined || position < first.position))
+        first = { contestant, part, position };
+    }
+  }
+  return first;
+}
+
+/** A call is cancelled even if it has a result, because a replay may know of the result earlier than the first run did. */
+function cancel(session: Session, { kind, awaits, step }: Operation, entry: Entry): void {
+  (step as RunStep | undefined)?.cancel(
+    new CancelledError("Cancelled, because another operation won the race", "race"),
+  );
+  if (kind === "call" && awaits.kind === "completion")
+    session.issue({ type: MessageType.CancelCalls, call: awaits.id }, entry);
+}

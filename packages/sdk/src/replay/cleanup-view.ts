@@ -1,0 +1,39 @@
+/**
+ * The session as the context of `ctx.cleanup` sees it. The view has the interface of a session, because `transaction` from
+ * another installed copy of the SDK calls that interface.
+ */
+
+/** The members of a session whose behavior depends on `isInCleanup`. */
+const SCOPED: ReadonlySet<PropertyKey> = new Set([
+  "cancelInvocation",
+  "expect",
+  "isStopped",
+  "issue",
+  "nextCompletionId",
+  "refuses",
+  "request",
+  "run",
+]);
+
+type Scoped = { isInCleanup: boolean };
+
+export function cleanupView<Session extends Scoped>(session: Session): Session {
+  return new Proxy(session, {
+    get(_, key): unknown {
+      const within = (call: () => unknown): unknown => (SCOPED.has(key) ? inCleanup(session, call) : call());
+      const member = within(() => Reflect.get(session, key));
+      if (typeof member !== "function") return member;
+      return (...args: unknown[]) => within(() => Reflect.apply(member, session, args));
+    },
+  });
+}
+
+export function inCleanup<Value>(session: Scoped, call: () => Value): Value {
+  const { isInCleanup } = session;
+  session.isInCleanup = true;
+  try {
+    return call();
+  } finally {
+    session.isInCleanup = isInCleanup;
+  }
+}

@@ -1,0 +1,59 @@
+/**
+ * Links the result of `then`, `catch` or `finally` to the operation that it came from, so that `ctx.race` accepts it.
+ *
+ * A derived promise must take as many microtasks to await as a native one, because the order of commands in stored journals
+ * depends on that. Its `constructor` is therefore `Promise`. Both `await` and `then` read that property once, which also
+ * makes it the place to count them.
+ */
+
+export interface Source {
+  /** Called for each `await` or `then` on the operation's promise, or on a promise that derives from it. */
+  use(): void;
+}
+
+interface Link {
+  readonly source: Source;
+  /** The number of uses of the source that it took to derive this promise. */
+  readonly uses: number;
+}
+
+const LINK = Symbol("link");
+
+type Derived = Promise<unknown> & { [LINK]?: Link | undefined };
+
+const PROTOTYPE = {
+  __proto__: Promise.prototype,
+  get constructor(): PromiseConstructor {
+    linkOf(this)?.source.use();
+    return Promise;
+  },
+  // oxlint-disable-next-line unicorn/no-thenable -- this is the prototype of a promise
+  then(this: Derived, ...callbacks: Parameters<Derived["then"]>): Promise<unknown> {
+    return extend(this, Promise.prototype.then.apply(this, callbacks), 1);
+  },
+  finally(this: Derived, callback?: () => void): Promise<unknown> {
+    // `finally` reads the constructor, and then calls `then`.
+    return extend(this, Promise.prototype.finally.call(this, callback), 2);
+  },
+};
+
+function extend({ [LINK]: link }: Derived, next: Promise<unknown>, uses: number): Promise<unknown> {
+  return link === undefined ? next : derive(next, link.source, link.uses + uses);
+}
+
+export function derive<Value>(promise: Promise<Value>, source: Source, uses: number): Promise<Value> {
+  (Object.setPrototypeOf(promise, PROTOTYPE) as Derived)[LINK] = { source, uses };
+  return promise;
+}
+
+export function linkOf(value: unknown): Link | undefined {
+  return (value as Derived | null | undefined)?.[LINK];
+}
+
+/** Prevents the runtime from reporting a rejection that the handler may still await. It does not count as a use. */
+export function excuseRejection(promise: Derived): void {
+  const link = promise[LINK];
+  if (link !== undefined) promise[LINK] = undefined;
+  void Promise.prototype.then.call(promise, undefined, () => undefined);
+  if (link !== undefined) promise[LINK] = link;
+}

@@ -1,0 +1,277 @@
+/**
+ * Ends an invocation once its handler has returned or thrown. A failure waits for the cleanup, then for the callees, and then
+ * runs the undo steps. See docs/reference/stopping.md.
+ */
+import { MessageType, type Command, type Result } from "@holdfast/protocol";
+
+import { amongCauses, CancelledError, readable, terminalErrorOf, type TerminalError } from "../errors.ts";
+import type { StandardSchema } from "../standard-schema.ts";
+import { withAbandonedSteps } from "./abandoned-steps.ts";
+import { cancelledAfter, storableFailureOf, type Cancellations } from "./cancellations.ts";
+import type { Commands, IssuedCommand } from "./commands.ts";
+import { warnOfSwallowedCancellation } from "./development-warnings.ts";
+import {
+  failureOf,
+  handlerError,
+  logCancelledFailure,
+  logWarning,
+  messageOf,
+  withNotUndone,
+  type Logged,
+} from "./failure.ts";
+import { forgottenOf, refuseForgotten } from "./forgotten.ts";
+import type { OperationTable } from "./operation-table.ts";
+import { Operation } from "./operations.ts";
+import { checkResult } from "./result-check.ts";
+import type { RunStep } from "./run-step.ts";
+import type { SchemaNotes } from "./schema-notes.ts";
+import type { Steps } from "./steps.ts";
+import type { StrictRule } from "./strict-rule.ts";
+import { undoAll, type RunUndoStep, type Undoable } from "./undo.ts";
+
+/** The completion id of `EndCalls`. It is fixed, so that the ids and keys of undo steps do not depend on that command. */
+const END_CALLS_ID = 999_999_999;
+
+// Created once, because capturing a stack would cost more than the rest of an attempt.
+export const RETURNED: Error = new Error("the handler has returned");
+
+export interface EndingOptions {
+  readonly output: StandardSchema | undefined;
+  readonly warnings?: boolean | undefined;
+}
+
+/** The members of `Session` that an ending uses. */
+interface Host extends Logged {
+  readonly notes: SchemaNotes;
+  readonly cancellations: Cancellations;
+  readonly strict: StrictRule | undefined;
+  readonly isOver: boolean;
+  readonly isCancelAhead: boolean;
+  readonly isCancelBehind: boolean;
+  beforeOutput: (() => Promise<void>) | undefined;
+  issue(command: IssuedCommand): Command | undefined;
+  register(operation: Operation): void;
+  runUndo(undoes: RunStep, ...step: Parameters<RunUndoStep>): Promise<unknown>;
+  whenQuiet(): Promise<void>;
+  complete(): void;
+  failWith(error: unknown): void;
+}
+
+type Outcome =
+  | { readonly kind: "returned"; readonly value: unknown }
+  /** The invocation fails with this error. */
+  | { readonly kind: "failed"; readonly error: TerminalError }
+  /** The attempt fails. The invocation is retried or paused. */
+  | { readonly kind: "threw"; readonly error: unknown };
+
+export class Ending {
+  /** Steps with an undo function, in the order in which they started. */
+  readonly undoables: Array<Undoable<RunStep>> = [];
+  /** True once the handler has ended. Its remaining branches can then issue no commands, except for strict cleanup. */
+  hasBegun = false;
+  /** True if the handler has finished and will not be retried, and no later `ctx` call has been logged yet. */
+  reportsLateCall = false;
+  readonly #host: Host;
+  readonly #options: EndingOptions;
+  readonly #commands: Commands;
+  readonly #operations: OperationTable;
+  readonly #steps: Steps;
+  #hasCancelledCalls = false;
+  #hasEndedCalls = false;
+
+  constructor(
+    host: Host,
+    options: EndingOptions,
+    commands: Commands,
+    operations: OperationTable,
+    steps: Steps,
+  ) {
+    this.#host = host;
+    this.#options = options;
+    this.#commands = commands;
+    this.#operations = operations;
+    this.#steps = steps;
+  }
+
+  /** Undefined unless a cancellation has arrived. */
+  get #cancelled(): Cancellations | undefined {
+    return this.#host.isCancelAhead || this.#host.isCancelBehind ? this.#host.cancellations : undefined;
+  }
+
+  /** True if the next recorded command belongs to the ending. */
+  get isRecorded(): boolean {
+    return this.#commands.peek()?.type === MessageType.Output || this.#host.cancellations.isUndoNext;
+  }
+
+  /** Call when the handler has returned or thrown. */
+  finish(result: Outcome): void {
+    if (this.#host.isOver || this.hasBegun) return;
+    this.hasBegun = true;
+    this.#conclude(this.#outcomeOf(result)).catch((error: unknown) => this.#host.failWith(error));
+  }
+
+  /** Ends a stopped handler that has neither returned nor thrown. */
+  abandon(why?: string): void {
+    if (why !== undefined && !this.hasBegun)
+      logWarning(this.#host, `the cancelled handler was abandoned, because ${why}.`);
+    this.finish({ kind: "returned", value: undefined });
+  }
+
+  /** Ends the invocation with an outcome that the handler did not throw. */
+  fail(error: TerminalError): void {
+    this.#failTerminally(error).catch((thrown: unknown) => this.#host.failWith(thrown));
+  }
+
+  #outcomeOf(result: Outcome): Outcome {
+    const stop = this.#host.strict?.error;
+    if (result.kind !== "threw") return stop === undefined ? result : { kind: "failed", error: stop };
+    const error = readable(result.error);
+    const terminal = terminalErrorOf(error);
+    if (stop === undefined)
+      return terminal === undefined ? { kind: "threw", error } : { kind: "failed", error: terminal };
+    if (terminal === stop) return { kind: "failed", error: stop };
+    const cause = handlerError(error, undefined);
+    if (terminal === undefined && amongCauses(error, stop) === undefined)
+      logCancelledFailure(this.#host, cause);
+    return { kind: "failed", error: cancelledAfter(cause, stop.cancelReason) };
+  }
+
+  async #conclude(outcome: Outcome): Promise<void> {
+    const host = this.#host;
+    if (outcome.kind === "threw") return host.failWith(outcome.error);
+    const { strict } = host;
+    if (outcome.kind === "failed") this.#steps.abandon(outcome.error);
+    else if (strict?.isCleaningUp === true) await strict.finish();
+    else strict?.close();
+    this.reportsLateCall = strict?.isOpen !== true;
+    // An attempt may have been lost between its output and its End message. Schemas may give different results now, and a
+    // cancellation may arrive at a different point, so keep the recorded output.
+    const mayDiffer =
+      this.#options.output !== undefined || host.notes.hasJudged || (strict && this.#cancelled) !== undefined;
+    const recorded = mayDiffer ? this.#commands.peek() : undefined;
+    if (recorded?.type === MessageType.Output) {
+      host.issue(recorded);
+      host.complete();
+    } else if (outcome.kind === "returned") await this.#succeedOrCancel(outcome.value);
+    else await this.#failTerminally(outcome.error);
+  }
+
+  /** Records the result. If that fails and a cancellation has arrived, ends the invocation as cancelled. */
+  async #succeedOrCancel(value: unknown): Promise<void> {
+    try {
+      // If an earlier attempt started the undo steps, continue them, even if the result is now valid.
+      if (this.#cancelled?.isUndoNext !== true) return await this.#succeed(value);
+    } catch (error) {
+      if (this.#cancelled === undefined) throw error;
+      logWarning(
+        this.#host,
+        `ending as cancelled, because the result cannot be recorded: ${messageOf(error)}`,
+      );
+    }
+    const { isEnding, reason } = this.#host.cancellations;
+    if (!this.#host.isOver && !isEnding)
+      await this.#conclude({ kind: "failed", error: new CancelledError(undefined, reason) });
+  }
+
+  async #succeed(value: unknown): Promise<void> {
+    const host = this.#host;
+    const { output, warnings } = this.#options;
+    if (
+      host.isCancelBehind &&
+      host.strict === undefined &&
+      host.environment.isDevelopment === true &&
+      warnings !== false
+    )
+      warnOfSwallowedCancellation(host);
+    // Before reporting an unawaited operation, let runnable code finish. Another branch may be about to await it.
+    if (forgottenOf(this.#operations.unsettled()) !== undefined) await host.whenQuiet();
+    refuseForgotten(forgottenOf(this.#operations.unsettled()));
+    this.#forgetWaits();
+    const { values } = this.#steps;
+    const checked = output === undefined ? value : (await checkResult(host.notes, output, value)).value;
+    const bytes = values.encode(checked, "result of the handler", values.output());
+    if (this.#cancelled?.isEnding !== true) this.#output({ kind: "value", value: bytes });
+  }
+
+  async #failTerminally(error: TerminalError): Promise<void> {
+    const host = this.#host;
+    if (host.strict !== undefined) await this.#finishCleanup(host.strict, error);
+    this.#forgetWaits();
+    const recorded = this.#cancelled?.skipToRecordedOutput();
+    if (recorded !== undefined) return this.#output(recorded.result);
+    if (!this.#hasEndedCalls && this.#needs(MessageType.EndCalls)) await this.#endCalls();
+    const failedUndos = await undoAll(this.undoables, this.#steps.values, (...step) => host.runUndo(...step));
+    const notUndone = [...new Set(host.strict?.failures), ...failedUndos];
+    if (notUndone.length > 0) logWarning(host, `these steps were not undone: ${notUndone.join("; ")}`);
+    const cancelled = this.#cancelled;
+    const failure = cancelled === undefined ? failureOf(error) : storableFailureOf(error, cancelled.reason);
+    const extendsMessage = cancelled !== undefined && error instanceof CancelledError;
+    // A replay can know of more results than the attempt that recorded the message.
+    const next = extendsMessage ? this.#commands.peek() : undefined;
+    if (next?.type === MessageType.Output) return this.#output(next.result);
+    this.#output({
+      kind: "failure",
+      failure: withAbandonedSteps(withNotUndone(failure, notUndone), this.#steps.abandoned, extendsMessage),
+    });
+  }
+
+  async #finishCleanup(strict: StrictRule, error: TerminalError): Promise<void> {
+    // After a cancellation, the engine has already cancelled the calls.
+    this.#hasCancelledCalls = strict.error !== undefined;
+    if (strict.error === undefined) this.#host.cancellations.interrupt("failure");
+    await strict.finish(() => {
+      if (!this.#hasCancelledCalls && this.#needs(MessageType.CancelCalls))
+        this.#host.issue({ type: MessageType.CancelCalls, call: 0 });
+      this.#hasCancelledCalls = true;
+    });
+    this.reportsLateCall = true;
+    this.#steps.abandon(error, true);
+  }
+
+  /** Returns true if the command is due. A replay follows the journal, because the calls may have completed since then. */
+  #needs(type: typeof MessageType.CancelCalls | typeof MessageType.EndCalls): boolean {
+    const recorded = this.#commands.peek();
+    if (recorded !== undefined) return recorded.type === type && recorded.isCleanup !== true;
+    const { cancellation, pendingCalls } = this.#commands;
+    return pendingCalls > 0 && cancellation !== undefined && this.#host.start.endsCalls === true;
+  }
+
+  #endCalls(): Promise<unknown> {
+    this.#hasEndedCalls = true;
+    const operation = new Operation<unknown>(
+      "call",
+      "",
+      { kind: "completion", id: END_CALLS_ID },
+      () => undefined,
+    );
+    if (this.#host.issue({ type: MessageType.EndCalls, completionId: END_CALLS_ID }) !== undefined)
+      this.#host.register(operation);
+    return operation.promise;
+  }
+
+  /** Withdraws all waits. The handler has returned, so no code should resume when they complete. */
+  #forgetWaits(): void {
+    for (const operation of this.#operations.unsettled()) operation.withdraw();
+  }
+
+  #output(result: Result): void {
+    const host = this.#host;
+    const { beforeOutput } = host;
+    const recorded = this.#cancelled?.skipToRecordedOutput();
+    // If the next recorded command is a step, the output is a mismatch and the undo steps will run. Skip `beforeOutput` in
+    // that case, because it deletes rows that the undo steps need.
+    const next = this.#commands.peek()?.type;
+    if (
+      beforeOutput === undefined ||
+      (this.#cancelled !== undefined && (next === MessageType.Run || next === MessageType.EndCalls))
+    ) {
+      if (host.issue(recorded ?? { type: MessageType.Output, result }) !== undefined) host.complete();
+    } else {
+      host.beforeOutput = undefined;
+      this.#steps.close(RETURNED, false);
+      beforeOutput()
+        .then(() => this.#output(result))
+        .catch((error: unknown) => host.failWith(error));
+    }
+  }
+}

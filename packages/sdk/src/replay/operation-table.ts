@@ -1,0 +1,140 @@
+/** The operations of an attempt. */
+import {
+  CANCEL_SIGNAL,
+  type AwaitingSet,
+  type NotificationResult,
+  type SignalNotification,
+} from "@holdfast/protocol";
+
+import { NamedSignals } from "./named-signals.ts";
+import type { Operation, Receipts } from "./operations.ts";
+
+type Early = readonly [result: NotificationResult, position: number];
+
+const PRUNE_AT_MIN = 64;
+
+/** Holds all operations of an attempt, and maps each notification to the operation that it settles. */
+export class OperationTable {
+  readonly #byCompletion: Array<Operation | undefined> = [];
+  readonly #bySignal = new Map<number, Operation>();
+  /** The number of notifications that have been delivered. */
+  position = 0;
+  readonly named: NamedSignals = new NamedSignals(this);
+  /** The number of the current round. Every delivery starts a new round. */
+  round = 0;
+  readonly receipts: Receipts = { count: 0 };
+  /** The number of signal waits and awakeables that the handler has started. The journal has no commands for them. */
+  waitsWithoutCommand = 0;
+  /** Results that arrived before the code issued their operation. */
+  readonly #earlyCompletions = new Map<number, Early>();
+  readonly #earlySignals = new Map<number, Early>();
+  /** Unsettled operations in creation order. Settled operations remain until the next pruning. */
+  #live: Operation[] = [];
+  #pruneAt = PRUNE_AT_MIN;
+
+  beginRound(): void {
+    this.round += 1;
+  }
+
+  /** Registers an operation, and settles it immediately if its notification has already arrived. */
+  add(operation: Operation): void {
+    if (this.#live.length >= this.#pruneAt) this.#prune();
+    this.#live.push(operation);
+    operation.round = this.round;
+    operation.promise.receipts = this.receipts;
+    const { awaits } = operation;
+    if (awaits.kind !== "completion") this.waitsWithoutCommand += 1;
+    if (awaits.kind === "completion") this.#addCompletion(awaits.id, operation);
+    else if (awaits.kind === "signal") this.#addSignal(awaits.index, operation);
+    else this.named.add(awaits.name, operation);
+  }
+
+  byCompletion(id: number): Operation | undefined {
+    return this.#byCompletion[id];
+  }
+
+  deliverSignal(signal: SignalNotification): void {
+    const { signalName, index, result } = signal;
+    if (signalName !== undefined) {
+      this.named.deliver(signalName, signal);
+    } else if (index !== undefined) {
+      const operation = this.#bySignal.get(index);
+      if (operation === undefined) this.#earlySignals.set(index, [result, this.position]);
+      else operation.settle(result, this.position);
+    }
+  }
+
+  /**
+   * Settles the operation with this completion id and returns it. Keeps the result if the code has not issued the operation yet.
+   */
+  complete(
+    completionId: number,
+    result: NotificationResult,
+    position: number = this.position,
+  ): Operation | undefined {
+    const operation = this.#byCompletion[completionId];
+    if (operation === undefined) {
+      this.#earlyCompletions.set(completionId, [result, position]);
+      return undefined;
+    }
+    this.#byCompletion[completionId] = undefined;
+    if (operation.step !== undefined) operation.step.outcome = result;
+    operation.settle(result, position);
+    return operation;
+  }
+
+  /** Returns the unsettled operations in creation order. */
+  unsettled(): readonly Operation[] {
+    return this.#live.filter((operation) => !operation.isSettled);
+  }
+
+  /** Returns the unsettled operations that the handler is awaiting. */
+  awaited(): readonly Operation[] {
+    return this.#live.filter((operation) => !operation.isSettled && operation.promise.awaited);
+  }
+
+  /**
+   * Returns true if the handler has awaited one of these operations since it last received a result. Such an operation cannot
+   * have lost a race.
+   */
+  isBlockedOn(awaited: readonly Operation[]): boolean {
+    return awaited.some(({ exposed }) => exposed.awaited && exposed.receiptsBefore === this.receipts.count);
+  }
+
+  /** Returns the notifications that wake a handler that is waiting for these operations. A cancellation always wakes it. */
+  awaitingSet(operations: readonly Operation[]): AwaitingSet {
+    const completions: number[] = [];
+    const signals: number[] = [CANCEL_SIGNAL];
+    const namedSignals = new Map<string, number>();
+    for (const operation of operations) {
+      const awaits =
+        (operation.kind === "waitFor" && this.named.requests.get(operation.name)) || operation.awaits;
+      if (awaits.kind === "completion") completions.push(awaits.id);
+      else if (awaits.kind === "signal") signals.push(awaits.index);
+      else namedSignals.set(awaits.name, this.named.consumed(awaits.name));
+    }
+    return { completions, signals, namedSignals: [...namedSignals] };
+  }
+
+  #addCompletion(id: number, operation: Operation): void {
+    this.#byCompletion[id] = operation;
+    if (this.#earlyCompletions.size === 0) return;
+    const early = this.#earlyCompletions.get(id);
+    if (early === undefined) return;
+    // If the result is a callee id, keep it in the map. A call starts waiting for that id before its command is compared
+    // with the journal. After a mismatch, an undo step may need the result for the same completion id.
+    if (operation.kind !== "call id") this.#earlyCompletions.delete(id);
+    this.complete(id, ...early);
+  }
+
+  #addSignal(index: number, operation: Operation): void {
+    this.#bySignal.set(index, operation);
+    const early = this.#earlySignals.get(index);
+    if (early !== undefined) operation.settle(...early);
+  }
+
+  #prune(): void {
+    this.#live = this.#live.filter((operation) => !operation.isSettled);
+    this.#pruneAt = Math.max(PRUNE_AT_MIN, this.#live.length * 2);
+  }
+}
