@@ -70,8 +70,8 @@ test("--resume resumes a paused invocation that is already on the target, and do
 
 test("a move off an unreachable deployment is suggested only if another deployment has the handler", async (t) => {
   const op = await Operator.start(t, [nap]);
+  const id = await asleep(op);
   await op.first.close();
-  const { invocationId: id } = await op.client.send(nap.run);
   await until(async () => (await unserved(op)).length > 0, `${id} to be unserved`);
   assert.doesNotMatch((await unserved(op))[0].edit, /invocations move/);
   const { url } = await op.serve([service("nap", { topup })]);
