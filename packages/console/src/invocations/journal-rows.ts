@@ -53,6 +53,7 @@ const WAIT_FILLS: Readonly<Partial<Record<WaitInfo["kind"], Fill>>> = {
   lock: "queue",
   limit: "queue",
   retry: "retry",
+  "outside-ctx": "stop",
   deployment: "stop",
   operator: "stop",
 };

@@ -44,6 +44,7 @@ export type WaitInfo = {
     | "limit"
     | "retry"
     | "step"
+    | "outside-ctx"
     | "deployment"
     | "operator";
   readonly detail: string;

@@ -24,6 +24,7 @@ const WORDS: Readonly<Record<WaitInfo["kind"], WaitReason>> = {
   limit: "limit",
   retry: "retry",
   step: "running",
+  "outside-ctx": "running",
   deployment: "no-process",
   operator: "paused",
 };
@@ -177,4 +178,13 @@ test("lists and counts by reason use the reports of running handlers, and stay t
     });
     assert.partialDeepStrictEqual(counts, { decision: 3, call: 1, key: 1 }, status);
   }
+});
+
+test("a long wait outside ctx is shown", async () => {
+  const stuck = service("stuck", { run: () => new Promise<void>(() => {}) });
+  await using engine = await createTestEngine({ services: [stuck] });
+  const { invocationId } = await engine.send(stuck.run);
+  assert.equal(await waits(engine, invocationId), "");
+  await engine.advance("10s");
+  assert.equal(await waits(engine, invocationId), "waiting for a promise outside ctx (10s so far)");
 });

@@ -48,6 +48,8 @@ type Wait = { readonly info: WaitInfo; readonly sentence: string | ((tables: Tab
 const PARTS_MAX = 2;
 /** The maximum length of a failure message in a sentence. */
 const MESSAGE_LENGTH_MAX = 200;
+/** A shorter wait outside `ctx` is not shown. */
+const OUTSIDE_WAIT_MS_MIN = 8_000;
 
 export function waitingFor(context: WaitContext, row: Readonly<Invocation>): readonly WaitInfo[] {
   return waitsOf(context, row).map(({ info }) => info);
@@ -103,10 +105,7 @@ function waitsOf(context: WaitContext, row: Readonly<Invocation>): readonly Wait
     case "suspended":
       return awaitedWaits(context, row, row.awaiting);
     case "running":
-      return [
-        ...deploymentWaits(context, row),
-        ...awaitedWaits(context, row, context.awaited.get(row.id) ?? everythingOpen(row)),
-      ];
+      return [...deploymentWaits(context, row), ...runningWaits(context, row)];
     case "paused":
       return [pauseWait(row, now)];
     case "completed":
@@ -239,6 +238,22 @@ function deploymentWaits({ tables, unreachable }: WaitContext, row: Readonly<Inv
     `deployment ${deployment} is unreachable`,
     `deployment ${releaseName(tables, row) ?? deployment} is unreachable at ${known.url}`,
   );
+}
+
+function runningWaits(context: WaitContext, row: Readonly<Invocation>): readonly Wait[] {
+  const reported = context.awaited.get(row.id);
+  const waits = awaitedWaits(context, row, reported ?? everythingOpen(row));
+  const since = Math.max(row.lastEntryAt, row.modifiedAt);
+  if (waits.length > 0 || reported?.completions.length !== 0 || context.now - since < OUTSIDE_WAIT_MS_MIN)
+    return waits;
+  for (const { kind } of row.open.values()) if (kind === "run") return waits;
+  const detail = "a promise outside ctx";
+  return [
+    {
+      info: { kind: "outside-ctx", detail, since: iso(since) },
+      sentence: `waiting for ${detail} (${lasted(since, context.now)} so far)`,
+    },
+  ];
 }
 
 /** If the handler does not report what it is waiting for, assume that it is waiting for all of its open operations. */
