@@ -21,6 +21,7 @@ const URGENCY: Readonly<Record<WaitInfo["kind"], number>> = {
   operator: 4,
   deployment: 4,
   retry: 3,
+  "outside-ctx": 2,
   promise: 2,
   awakeable: 2,
   signal: 2,
