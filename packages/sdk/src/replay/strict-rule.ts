@@ -113,7 +113,10 @@ export class StrictRule {
   }
 
   cleanup<Value>(run: () => Promise<Value>): Promise<Value> {
-    if (!this.isOpen) return neverSettles();
+    if (!this.isOpen) {
+      this.failures.push("cleanup: it was called after the handler had ended");
+      return neverSettles();
+    }
     const cleanup = run();
     this.#track(cleanup);
     // Return a promise without a rejection handler, so that an error that nobody awaits is logged.
