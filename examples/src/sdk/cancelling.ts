@@ -1,20 +1,23 @@
 // Cleanup after a cancellation, and a loop that ignores the errors of its steps but still stops when it is cancelled.
 
-import { CancelledError, service } from "@holdfast/sdk";
+import { service } from "@holdfast/sdk";
 
 import { smtp } from "./outside.ts";
 
-export const rentals = service("rentals", {
-  rent: async (ctx, customer: string) => {
-    try {
-      await ctx.sleep("30d", "rental period");
-    } catch (error) {
-      if (error instanceof CancelledError)
-        await ctx.run("notify", () => smtp.send(customer, "Your rental was cancelled."));
-      throw error;
-    }
+export const rentals = service(
+  "rentals",
+  { cancellation: "strict" },
+  {
+    rent: async (ctx, customer: string) => {
+      try {
+        await ctx.sleep("30d", "rental period");
+      } catch (error) {
+        await ctx.cleanup((c) => c.run("notify", () => smtp.send(customer, "Your rental was cancelled.")));
+        throw error;
+      }
+    },
   },
-});
+);
 
 export const newsletters = service("newsletters", {
   send: async (ctx, readers: readonly string[]) => {
