@@ -307,3 +307,18 @@ export const order = workflow("order", { retry: { attempts: 1 }, inactivityTimeo
   files.write("services.ts", order("pay"));
   await reaches("suspended");
 });
+
+test("the exported interceptors run, and an unrelated export of that name is ignored", async () => {
+  using files = project();
+  const write = (interceptor: string): void =>
+    files.write("services.ts", `${SERVICES}export const interceptors = [${interceptor}];`);
+  write("() => {}");
+  await using dev = start(files.path);
+  const { ingressUrl } = await dev.event("server");
+  await dev.event("ready");
+  write('{ attempt: (info, next) => (console.log("around " + info.handler), next()) }');
+  const reloaded = await dev.event("reloaded");
+  assert.equal(await call(ingressUrl, "greeter/greet", "Ada"), "Hello Ada");
+  await stopped(dev, reloaded, ingressUrl);
+  assert.match((await dev.ended).stdout, /`interceptors` is ignored.*around greet/s);
+});

@@ -1,5 +1,6 @@
 /** Encodes and decodes control messages, which start and end an attempt or report on its steps. */
 
+import { readAttemptTrace, writeAttemptTrace } from "./attempt-trace.ts";
 import { readExtension, writeExtension } from "./extension-codec.ts";
 import { formatInvocationId, parseInvocationId, RAW_INVOCATION_ID_BYTES } from "./ids.ts";
 import { readKeptKeys, writeKeptKeys } from "./kept-keys-codec.ts";
@@ -203,6 +204,7 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
     writeAwaiting(writer, start.awaitedBefore);
     writer.end(mark);
   }
+  if (start.trace !== undefined) writeAttemptTrace(writer, 150, start.trace);
   if (start.lookAhead !== undefined) writeLookAhead(writer, 142, start.lookAhead);
   if (start.acceptedBy === undefined) return;
   writer.presentString(121, start.acceptedBy.input);
@@ -262,6 +264,7 @@ function readStart(reader: ProtobufReader): StartMessage {
     else if (field === TRIAL_ENTRIES) Object.assign(start, { isTrial: true, knownEntries: reader.uint32() });
     else if (field === 141) start.awaitedBefore = readInnerAwaiting(reader, "Start");
     else if (field === 142) start.lookAhead = readLookAhead(reader);
+    else if (field === 150) start.trace = readAttemptTrace(reader);
     else readStartFlag(reader, start, START_FLAGS.get(field));
   }
   start.invocationId = invocationIdOf(id, start.invocationId);

@@ -3,6 +3,7 @@
  * the in-process transport is exactly this interface, and the native transport carries it over one multiplexed connection.
  */
 
+import type { Interceptor } from "./interceptor.ts";
 import type { EndpointManifest } from "./manifest.ts";
 import type { EngineMessage, SdkMessage, StartMessage } from "./message.ts";
 
@@ -68,6 +69,7 @@ export interface EndpointHost {
   readonly clock?: EndpointClock;
   /** Receives log entries. Defaults to the console. */
   readonly log?: LogSink;
+  readonly interceptors?: readonly Interceptor[] | undefined;
   /**
    * A set to which the endpoint adds the promises that it awaits outside of steps, such as asynchronous schema validations.
    * A virtual clock uses the set to wait for those promises.

@@ -101,6 +101,8 @@ export {
   type SdkEnd,
   type Servable,
 } from "./endpoint.ts";
+export type { AttemptTrace } from "./attempt-trace.ts";
+export type { AttemptInfo, AttemptOutcome, Interceptor, StepInfo } from "./interceptor.ts";
 export {
   INSTANCE_HEADER,
   FRAMES_MEDIA_TYPE,

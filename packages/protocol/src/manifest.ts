@@ -174,6 +174,8 @@ export type EndpointManifest = {
   readonly keepsKeys?: true;
   /** The SDK supports `passedEntries` and `givenEntries` in Start. */
   readonly takesPassed?: true;
+  /** The endpoint has interceptors, which need `trace` in Start. */
+  readonly needsTrace?: true;
   /** The SDK can run a replay check on a journal without executing anything. See `verdict.ts`. */
   readonly judges?: true;
   /** Present if and only if `wires` contains "restate". */

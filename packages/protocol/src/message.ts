@@ -8,6 +8,8 @@
  *
  * A command or notification is stored in the journal as its type code and its encoded body, byte for byte as it arrived.
  */
+
+import type { AttemptTrace } from "./attempt-trace.ts";
 import type { CancelReason } from "./cancellation.ts";
 import type { CommandMeta, Header } from "./command-meta.ts";
 import {
@@ -175,6 +177,8 @@ export type StartMessage = FlowControl & {
   givenEntries?: number;
   /** Set if a rate limit applies. When a step retry is due, the SDK then ends the attempt instead of retrying within it. */
   isMetered?: true;
+  /** Present if the manifest has `needsTrace`. */
+  trace?: AttemptTrace;
   /** The tags that the engine currently has. Present if the handler has tags. */
   tags?: Tags;
   /** Set for a replay check, in which the SDK only returns a verdict (`verdict.ts`). Requires `judges` in the manifest. */

@@ -1,12 +1,12 @@
 import { resolve } from "node:path";
 
 import { IN_DEVELOPMENT, type Servable } from "@holdfast/protocol";
-import type { ServedEndpoint } from "@holdfast/sdk";
+import type { Interceptor, ServedEndpoint } from "@holdfast/sdk";
 
 import { defineCommand, type Command } from "../command.ts";
 import { fileError } from "../dev/file-error.ts";
 import { fileStamp } from "../dev/file-stamp.ts";
-import { loadServices, UsedSdk } from "../dev/load-services.ts";
+import { exportsOf, loadServices, UsedSdk } from "../dev/load-services.ts";
 import { DRAIN_MS, type FromServices, type ToServices } from "../dev/messages.ts";
 import { ExitCode } from "../exit-code.ts";
 import { readPort } from "../shared/read-option.ts";
@@ -48,11 +48,13 @@ async function start(file: string, port: number): Promise<ServedEndpoint> {
     void tell({ kind: "imported", file: imported, stamp: fileStamp(imported) }); // The import continues even if this fails.
   });
   const { serve } = await sdk.load();
+  const interceptors = await interceptorsOf(file);
   const serveAt = (at: number): Promise<ServedEndpoint> =>
     // `drainTimeout` is for older SDKs, whose `close` takes no timeout.
     serve({
       services: services as Servable[],
       port: at,
+      ...(interceptors === undefined ? {} : { interceptors }),
       drainTimeout: `${DRAIN_MS.reload}ms`,
       [IN_DEVELOPMENT]: true,
     });
@@ -60,6 +62,18 @@ async function start(file: string, port: number): Promise<ServedEndpoint> {
     if (error.code === "EADDRINUSE") return serveAt(0);
     throw error;
   });
+}
+
+/** An export of this name can also belong to another library, so a different shape only causes a warning. */
+async function interceptorsOf(file: string): Promise<readonly Interceptor[] | undefined> {
+  const { interceptors } = await exportsOf(file);
+  const hasHook = (each: unknown): boolean => "attempt" in Object(each) || "step" in Object(each);
+  if (Array.isArray(interceptors) && interceptors.every(hasHook)) return interceptors as Interceptor[];
+  if (interceptors !== undefined)
+    process.stderr.write(
+      "The export `interceptors` is ignored, because it is not an array such as [{ attempt, step }].\n",
+    );
+  return undefined;
 }
 
 /** Waits for a stop request. Resolves with the drain timeout for running steps, in milliseconds. */

@@ -278,7 +278,13 @@ test("the same services on a newer SDK or runtime keep their deployment, revisio
   assert.deepEqual([mail?.revision, mail?.manifest.journalRetentionMs], [1, 5]);
 });
 
-for (const ability of ["signalsToNewest", "tellsAwaited", "keepsKeys", "takesPassed"] as const) {
+for (const ability of [
+  "signalsToNewest",
+  "tellsAwaited",
+  "keepsKeys",
+  "takesPassed",
+  "needsTrace",
+] as const) {
   test(`the same services can be registered again without force when their SDK has gained ${ability}`, () => {
     const w = new World({ settings: { edition: 4 } });
     const registration = (gained: object): Outcome =>

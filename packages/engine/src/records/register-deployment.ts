@@ -127,6 +127,7 @@ function withoutAbilities(manifest: EndpointManifest): object {
     tellsAwaited: undefined,
     keepsKeys: undefined,
     takesPassed: undefined,
+    needsTrace: undefined,
   };
 }
 

@@ -223,7 +223,14 @@ export class HandlerContext implements Context {
     const given = withRecordedDurations(this.#session, options as RunOptions<unknown> | undefined);
     const known = given === undefined ? undefined : stepOptionsFrom(given);
     this.#session.environment.onStep?.(stepName, step);
-    return this.#session.run(stepName, step, known, this.run) as Promise<Output>;
+    const { stepInterceptors } = this.#session;
+    const run = stepInterceptors?.wrap(stepName, step) ?? step;
+    return this.#session.run(
+      stepName,
+      run,
+      stepInterceptors?.wrapUndo(stepName, known) ?? known,
+      this.run,
+    ) as Promise<Output>;
   }
 
   sleep(duration: Duration, name?: string): Promise<void> {

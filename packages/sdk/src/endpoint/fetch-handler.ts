@@ -110,9 +110,12 @@ class FetchEndpoint {
 
   constructor(definitions: readonly Servable[], options: FetchHandlerOptions) {
     const defined = definitionsIn(definitions);
-    this.#programs = new ProgramTable(defined);
+    this.#programs = new ProgramTable(defined, options.interceptors);
     this.#environment = systemEnvironment(options, { acknowledges: false });
-    this.#manifest = withRelease(endpointManifest(defined, ["request-response"]), options.release);
+    this.#manifest = withRelease(
+      endpointManifest(defined, ["request-response"], options.interceptors),
+      options.release,
+    );
     this.#basePath = options.basePath;
     this.#bodyBytesMax =
       limitOption(options.bodyBytesMax, "fetchHandler: bodyBytesMax", "bytes") ?? FRAME_BODY_BYTES_MAX;

@@ -36,9 +36,12 @@ export function inProcessEndpoint(
 ): HandlerEndpoint {
   warnOfUnknownOptions(options, { ...SESSION_OPTIONS, release: true }, "inProcessEndpoint");
   const defined = definitionsIn(definitions);
-  const programs = new ProgramTable(defined);
+  const programs = new ProgramTable(defined, options.interceptors);
   const environment = systemEnvironment(options, overrides);
-  const manifest: EndpointManifest = withRelease(endpointManifest(defined, ["in-process"]), release);
+  const manifest: EndpointManifest = withRelease(
+    endpointManifest(defined, ["in-process"], options.interceptors),
+    release,
+  );
   return {
     manifest,
     open: (start: StartMessage, engine: EngineEnd): SdkEnd => programs.open(start, engine, environment),

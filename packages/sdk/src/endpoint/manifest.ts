@@ -1,4 +1,4 @@
-import type { EndpointManifest } from "@holdfast/protocol";
+import type { EndpointManifest, Interceptor } from "@holdfast/protocol";
 
 import { serviceManifest, type Definition } from "../definition/definition.ts";
 
@@ -9,6 +9,7 @@ export const SDK_NAME = "holdfast-sdk-typescript/0.1.0";
 export function endpointManifest(
   definitions: readonly Definition[],
   wires: EndpointManifest["wires"],
+  interceptors?: readonly Interceptor[],
 ): EndpointManifest {
   return {
     wires,
@@ -19,6 +20,7 @@ export function endpointManifest(
     keepsKeys: true,
     takesPassed: true,
     judges: true,
+    ...(interceptors?.[0] === undefined ? {} : { needsTrace: true }),
     services: definitions.map(serviceManifest),
   };
 }

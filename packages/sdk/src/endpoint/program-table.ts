@@ -10,6 +10,7 @@ import {
   type SdkEnd,
   type StartMessage,
   type Verdict,
+  type Interceptor,
 } from "@holdfast/protocol";
 
 import { decodeEvents, eventsOf, isBatch, schemaOfEvents } from "../context/event-input.ts";
@@ -24,6 +25,8 @@ import { guardRejections } from "../replay/async-contexts.ts";
 import { CallSites } from "../replay/commands.ts";
 import type { Environment, ValuePlace } from "../replay/environment.ts";
 import { markIncompatible, messageOf } from "../replay/failure.ts";
+import { InterceptedAttempt } from "../replay/interceptors/intercepted-attempt.ts";
+import { hooksOf, type Hooks } from "../replay/interceptors/interceptor-options.ts";
 import { Session, type Program } from "../replay/session.ts";
 import { scopeOf } from "../replay/stored-values.ts";
 import { describeIssues, type StandardIssue, type StandardSchema } from "../standard-schema.ts";
@@ -37,8 +40,10 @@ export class ProgramTable {
   readonly #programs = new Map<string, Map<string, Trial["program"]>>();
   /** Keyed by "service/handler", followed by `VERIFY_SUFFIX`. */
   readonly #verifiers = new Map<string, Verifier>();
+  readonly #hooks: Hooks | undefined;
 
-  constructor(definitions: readonly Definition[]) {
+  constructor(definitions: readonly Definition[], interceptors?: readonly Interceptor[]) {
+    this.#hooks = hooksOf(interceptors);
     guardRejections();
     for (const { name, handlers, options: defaults } of definitions) {
       const programs = [...handlers.values()].map(
@@ -59,7 +64,11 @@ export class ProgramTable {
     waitForTrialTurn?: () => Promise<void>,
   ): SdkEnd {
     const program = this.#programs.get(start.service)?.get(start.handler);
-    if (start.isTrial !== true) return new Session(start, engine, environment, program ?? absent(start));
+    if (start.isTrial !== true) {
+      if (this.#hooks !== undefined && program !== undefined)
+        return new InterceptedAttempt(start, engine, environment, program, this.#hooks);
+      return new Session(start, engine, environment, program ?? absent(start));
+    }
     if (start.handler.endsWith(VERIFY_SUFFIX))
       return openVerification(
         start,

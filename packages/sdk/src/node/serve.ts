@@ -101,8 +101,11 @@ class NodeEndpoint implements ServedEndpoint {
         limitOption(given.frameBytesMax, "serve: frameBytesMax", "bytes") ?? FRAME_BODY_BYTES_MAX,
     };
     this.#options = options;
-    this.#manifest = withRelease(endpointManifest(definitions, ["native"]), options.release);
-    this.#programs = new ProgramTable(definitions);
+    this.#manifest = withRelease(
+      endpointManifest(definitions, ["native"], options.interceptors),
+      options.release,
+    );
+    this.#programs = new ProgramTable(definitions, options.interceptors);
     this.#environment = systemEnvironment(options);
     this.#drainMs = milliseconds(options.drainTimeout ?? DRAIN_TIMEOUT, "drainTimeout");
     this.#identity =

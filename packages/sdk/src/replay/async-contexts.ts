@@ -7,8 +7,8 @@
  * when it was passed in.
  */
 export interface AsyncContexts {
-  /** Runs a handler in its own context, outside all others. */
-  runHandler<Result>(session: HandlerOwner, callback: () => Result): Result;
+  /** Runs a handler in its own context, outside all others except `outer`. */
+  runHandler<Result>(session: HandlerOwner, callback: () => Result, outer?: CapturedContext): Result;
   /** Returns the session of the handler that the calling code belongs to. */
   handler(): HandlerOwner | undefined;
   /** Runs a step function in an asynchronous context that stores the attempt's `steps` object. */
@@ -69,7 +69,8 @@ function createAsyncContexts(): AsyncContexts | undefined {
   // Created while modules are loaded, when no context is active.
   const outside = new AsyncResource("HoldfastHandler");
   return {
-    runHandler: (session, callback) => outside.runInAsyncScope(() => handlers.run(session, callback)),
+    runHandler: (session, callback, outer = outside) =>
+      outer.runInAsyncScope(() => handlers.run(session, callback)),
     handler: () => handlers.getStore() as HandlerOwner | undefined,
     runStep: (owner, callback, step) => steps.run(owner, callback, step),
     step: () => steps.getStore(),

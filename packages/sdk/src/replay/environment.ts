@@ -10,6 +10,7 @@ import {
   type LogSink,
   type OptionNames,
   shownLine,
+  type Interceptor,
 } from "@holdfast/protocol";
 
 import { systemContexts, type AsyncContexts } from "./async-contexts.ts";
@@ -31,8 +32,10 @@ export interface Environment {
    */
   readonly process: { readonly startedAt: number; firstFence?: number };
   readonly timers: Timers;
-  /** The timers for replay checks and for the output of steps. They keep running while a test has paused the clock. */
+  /** The timers for replay checks, interceptors and step output. They keep running while a test has paused the clock. */
   readonly trialTimers: Timers;
+  /** Sets a real-time timer that does not keep the process alive. Undefined if all time is simulated. */
+  readonly inBackground: ((ms: number, callback: () => void) => void) | undefined;
   readonly codec: ValueCodec;
   readonly log: LogSink;
   /** The maximum size of a value in one message, in bytes. */
@@ -152,6 +155,8 @@ export interface SessionOptions {
   readonly callSites?: boolean;
   /** The maximum size of a value in one message, in bytes. Default: 32 MiB. */
   readonly messageBytesMax?: number;
+  /** Code that runs around every attempt and step, outermost first. */
+  readonly interceptors?: readonly Interceptor[] | undefined;
 }
 
 export const SESSION_OPTIONS: OptionNames<SessionOptions> = {
@@ -159,6 +164,7 @@ export const SESSION_OPTIONS: OptionNames<SessionOptions> = {
   codec: true,
   callSites: true,
   messageBytesMax: true,
+  interceptors: true,
 };
 
 const SUSPEND_SLEEP_MS = 5_000;
@@ -196,6 +202,7 @@ export function systemEnvironment(
     process: { startedAt: elapsed() },
     timers: systemTimers,
     trialTimers: overrides.timers ?? systemTimers,
+    inBackground: overrides.timers === undefined ? inBackground : undefined,
     codec: options.codec === undefined ? OWN_CODEC : withBytesOfItsOwn(options.codec),
     log: options.log ?? logToConsole,
     messageBytesMax:
@@ -212,6 +219,13 @@ export function systemEnvironment(
     listCache: new ListCache(),
     ...overrides,
   };
+}
+
+// Capture the built-in, because a repeating fake timer would never let a test run out of timers.
+const { setTimeout: setRealTimeout } = globalThis;
+
+export function inBackground(ms: number, callback: () => void): void {
+  (setRealTimeout(callback, ms) as { unref?(): void }).unref?.();
 }
 
 function setTimer(ms: number, callback: () => void): () => void {

@@ -243,6 +243,10 @@ export class LeftExecutions {
     return known !== undefined && known.deployment === deployment && known.attempt >= attempt;
   }
 
+  attempts(): Iterable<RunningAttempt> {
+    return this.#attempts.values();
+  }
+
   attemptEnds(attempt: RunningAttempt): void {
     const { invocationId } = attempt.start;
     if (this.#attempts.get(invocationId) === attempt) this.#attempts.delete(invocationId);

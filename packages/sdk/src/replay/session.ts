@@ -43,6 +43,7 @@ import type { StepContext } from "../context.ts";
 import { retryAfterMs } from "../definition/retry.ts";
 import { CancelledError, NestedOperationError, readable, TimeoutError } from "../errors.ts";
 import { guardedController } from "./abort-listeners.ts";
+import type { CapturedContext } from "./async-contexts.ts";
 import { Cancellations } from "./cancellations.ts";
 import { inCleanup } from "./cleanup-view.ts";
 import { Commands, runCommand, type CallSites, type Entry, type IssuedCommand } from "./commands.ts";
@@ -63,6 +64,7 @@ import {
   withNote,
 } from "./failure.ts";
 import { isCancel, isIncoming, mayAnswer, type Incoming } from "./incoming.ts";
+import type { StepInterceptors } from "./interceptors/step-interceptors.ts";
 import type { NamedSignals } from "./named-signals.ts";
 import { OperationTable } from "./operation-table.ts";
 import {
@@ -102,6 +104,9 @@ export class Session implements SdkEnd {
   readonly notes: SchemaNotes;
   /** If set, collects the results of `ctx.since` in this attempt, by name. */
   sinceAnswers: Map<string, boolean> | undefined = undefined;
+  /** The asynchronous context that attempt interceptors have set up for the handler. */
+  outerContext: CapturedContext | undefined = undefined;
+  stepInterceptors: StepInterceptors | undefined = undefined;
   readonly #engine: EngineEnd;
   readonly program: Program;
   readonly #commands: Commands;
@@ -187,6 +192,14 @@ export class Session implements SdkEnd {
     this.#send({ type: MessageType.Awaiting, ...this.#operations.awaitingSet(this.#operations.awaited()) });
   }
 
+  /** If the handler is waiting outside `ctx`, returns a number that changes when the handler continues. */
+  progressAtOutsideWait(): number | undefined {
+    if (this.#entriesMissing > 0 || this.#ending.hasBegun || this.#steps.active.length > 0) return undefined;
+    return this.#operations.awaited().length > 0
+      ? undefined
+      : this.#commands.nextIndex + this.#operations.receipts.count;
+  }
+
   abort(reason: string): void {
     if (this.isOver) return;
     if (reason === HANDED_OVER) this.#steps.leave();
@@ -219,7 +232,7 @@ export class Session implements SdkEnd {
     const invoke = (): unknown => this.program.invoke(this, input);
     let result: unknown;
     try {
-      result = contexts === undefined ? invoke() : contexts.runHandler(this, invoke);
+      result = contexts === undefined ? invoke() : contexts.runHandler(this, invoke, this.outerContext);
     } catch (error) {
       this.#ending.finish({ kind: "threw", error });
       return;

@@ -7,7 +7,7 @@ import {
 } from "@holdfast/protocol";
 
 import { inProcessEndpoint } from "../endpoint/in-process.ts";
-import { systemTimers, type Environment } from "../replay/environment.ts";
+import { inBackground, systemTimers, type Environment } from "../replay/environment.ts";
 import { LeftExecutions } from "../replay/executions.ts";
 
 /**
@@ -20,11 +20,11 @@ export function servable<Parts extends object>(parts: Parts): Parts & Servable {
 
 function endpointIn(
   definitions: readonly Servable[],
-  { clock, log, release, awaitedSchemas, isWatched }: EndpointHost = {},
+  { clock, log, release, interceptors, awaitedSchemas, isWatched }: EndpointHost = {},
 ): HandlerEndpoint {
   return inProcessEndpoint(
     definitions,
-    log === undefined ? { release } : { log, release },
+    { release, interceptors, ...(log === undefined ? {} : { log }) },
     // With a simulated clock, process exit is also simulated, so a restarted engine must not see the previous engine's
     // executions.
     clock === undefined
@@ -39,5 +39,6 @@ function timeOf(clock: EndpointClock): Partial<Environment> {
     elapsed: () => Math.floor(clock.elapsed()),
     timers: { set: (ms, callback) => clock.after(ms, callback) },
     trialTimers: systemTimers,
+    inBackground,
   };
 }

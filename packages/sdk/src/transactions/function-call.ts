@@ -12,6 +12,7 @@ export type TransactionPlan = {
   readonly session: Session;
   readonly db: Driver;
   readonly name: string;
+  readonly isUndo?: true;
   readonly isolationLevel: IsolationLevel | undefined;
   readonly work: (tx: unknown, step: StepContext) => unknown;
 };
@@ -41,9 +42,10 @@ export async function callFunction(plan: TransactionPlan, open: OpenTransaction)
     const call = (): unknown => plan.work(db.guard(tx, gate), step);
     // An unawaited branch, as in `forEach(async …)`, reports its failure only as an unhandled rejection.
     const { contexts } = session.environment;
-    const value = await (contexts === undefined
-      ? call()
-      : contexts.watchRejections((error) => gate.fail(error), call));
+    const watched = (): unknown =>
+      contexts === undefined ? call() : contexts.watchRejections((error) => gate.fail(error), call);
+    // Intercept only the function, so that a replaced error cannot bypass the check of whether the transaction committed.
+    const value = await (session.stepInterceptors?.wrap(name, watched, plan.isUndo) ?? watched)(step);
     await gate.drain();
     requireSuccess();
     const beforeCommit = await restoreSettings(db, tx, settings).catch((error: unknown) => {

@@ -213,7 +213,7 @@ function undoOf(plan: Plan, one: Try, given: NonNullable<Options["undo"]>): Step
     };
   };
   const steps = async (runStep: RunUndoStep): Promise<void> => {
-    await withTicket({ ...plan, name: UNDO_PREFIX + name, prepare }, limits, {
+    await withTicket({ ...plan, name: UNDO_PREFIX + name, isUndo: true, prepare }, limits, {
       issue: (run) => runStep(UNDO_TICKET_PREFIX + name, run, limits),
       use: (run) => runStep(UNDO_PREFIX + name, run, { ...limits, asksAfterTimeout: true }),
     });

@@ -13,6 +13,7 @@ import {
   type SinceName,
   type Subscriptions,
   type OptionNames,
+  type Interceptor,
 } from "@holdfast/protocol";
 import type { PackedBackup } from "@holdfast/storage/backup";
 import { openDataDirectory, type DataDirectory } from "@holdfast/storage/data-directory";
@@ -71,6 +72,8 @@ export type HoldfastOptions = {
   readonly onFailed?: (reason: Error) => void;
   /** Receives the handlers' log entries, and messages about failed attempts. Default: the global `console`. */
   readonly log?: LogSink;
+  /** Code that runs around every attempt and step, outermost first. */
+  readonly interceptors?: readonly Interceptor[] | undefined;
   /** Serves the console and the admin API, e.g. `{ port: 9070 }`. Default: no port is opened. */
   readonly console?: ConsoleOptions;
   /** Receives the engine's warnings. Default: `console.warn`. */
@@ -95,6 +98,7 @@ const OPTIONS: OptionNames<HoldfastOptions> = {
   drainTimeout: true,
   onFailed: true,
   log: true,
+  interceptors: true,
   console: true,
   onWarning: true,
 };
@@ -205,14 +209,14 @@ export class Holdfast extends LocalClient {
     onWarning: (message: string) => void,
   ): Promise<Engine> {
     const keyPath = identityKeyPath(options.dir);
-    const { log, release } = options;
+    const { log, release, interceptors } = options;
     const openedAt = systemClock.now();
     return Engine.open({
       clock: systemClock,
       usesBodyThreads: true,
       log: directory.log,
       store: directory.store,
-      endpoints: endpointsOf(options.services, log === undefined ? { release } : { log, release }),
+      endpoints: endpointsOf(options.services, { release, interceptors, ...(log && { log }) }),
       release,
       failures: embeddedFailures(options.log),
       hadOtherCode: (url, createdAt) => url.startsWith(IN_PROCESS_SCHEME) && createdAt < openedAt,

@@ -22,6 +22,7 @@ import {
   type OutputOfRef,
   type Servable,
   type OptionNames,
+  type Interceptor,
 } from "@holdfast/protocol";
 import { type PartitionLog, LogMemory, MemoryLog, MemoryStore, StoreMemory } from "@holdfast/storage";
 
@@ -64,6 +65,8 @@ export type TestEngineOptions = {
   readonly checkpoints?: Partial<CheckpointThresholds>;
   /** Receives the handlers' log entries, and messages about failed attempts. Default: the global `console`. */
   readonly log?: LogSink;
+  /** Code that runs around every attempt and step, outermost first. */
+  readonly interceptors?: readonly Interceptor[] | undefined;
   /**
    * With "always", each handler is replayed from the start after every step, sleep and call, as it would be after a crash.
    * If a handler reads the clock or a random number outside of a step, or if two replays differ, the call that the test is
@@ -77,6 +80,7 @@ const OPTIONS: OptionNames<TestEngineOptions> = {
   services: true,
   startTime: true,
   log: true,
+  interceptors: true,
   replay: true,
 };
 
@@ -338,12 +342,18 @@ function endpointsFor(
   awaitedSchemas: Set<unknown>,
   replays: ReplayAlways | undefined,
 ): ReadonlyMap<string, HandlerEndpoint> {
-  const { services, log } = options;
+  const { services, log, interceptors } = options;
   if (replays === undefined)
-    return endpointsOf(services, { clock, awaitedSchemas, ...(log === undefined ? {} : { log }) });
+    return endpointsOf(services, {
+      clock,
+      awaitedSchemas,
+      interceptors,
+      ...(log === undefined ? {} : { log }),
+    });
   const host = {
     clock,
     awaitedSchemas,
+    interceptors,
     isWatched: true,
     ...(log === undefined ? {} : { log: replays.apart(log) }),
   };

@@ -12,6 +12,7 @@ import {
 import { MessageType } from "@holdfast/protocol";
 
 import type { EngineClock } from "../partition/engine-clock.ts";
+import { AttemptTraces } from "../tracing/attempt-traces.ts";
 import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
 import { TraceContexts } from "../tracing/trace-contexts.ts";
 import type { AttemptSession } from "./attempt-session.ts";
@@ -35,11 +36,13 @@ export class SessionOpener {
   readonly #options: SessionOpenerOptions;
   readonly #loading: TickQueue<readonly [AttemptSession, LoadingSession]>;
   readonly #traces: TraceContexts;
+  readonly #attemptTraces: AttemptTraces;
 
   constructor(options: SessionOpenerOptions) {
     this.#options = options;
     const journalBudget = JOURNAL_SLICES_PER_TICK * JOURNAL_SLICE_COST;
     this.#loading = new TickQueue(journalBudget, (item) => this.#loadSlice(...item), options.requestTurn);
+    this.#attemptTraces = new AttemptTraces(options.tables);
     this.#traces = new TraceContexts(options.tables);
   }
 
@@ -58,6 +61,8 @@ export class SessionOpener {
         tellOfPassed(start, row, journal);
       const span = tracer?.attempt(row, input);
       attempt.span = span;
+      if (tables.deployments.get(start.deployment)?.manifest.needsTrace === true)
+        start.trace = this.#attemptTraces.of(row, input, span);
       return wire.open(start, sent, listener, {
         version: row.restateVersion,
         trace: () => span?.headers() ?? this.#traces.of(row, input),

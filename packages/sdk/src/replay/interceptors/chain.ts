@@ -1,0 +1,106 @@
+/**
+ * Runs one piece of work inside nested interceptors. Whatever the interceptors do, the work starts at most once, and every
+ * `next()` settles within `RETURN_MS_MAX` of its end.
+ */
+import { readable, UsageError } from "../../errors.ts";
+import { logWarning, messageOf, type Logged } from "../failure.ts";
+import type { Hook } from "./interceptor-options.ts";
+
+/** How long interceptors may take to return after their work has ended, in milliseconds. */
+const RETURN_MS_MAX = 5_000;
+
+export type Settled<Value> = { readonly value: Value } | { readonly error: unknown };
+
+export interface Work<Info, Value> {
+  readonly kind: "attempt" | "step";
+  readonly hooks: ReadonlyArray<Hook<Info, Value>>;
+  readonly info: Info;
+  /** Starts the work, which later calls `Chain.end`. Must not throw. */
+  start(): void;
+  /** Returns the result of work that an interceptor prevented with this error. */
+  prevented(error: unknown): Settled<Value>;
+}
+
+export class Chain<Info, Value> {
+  readonly #owner: Logged;
+  readonly #work: Work<Info, Value>;
+  readonly #ended = Promise.withResolvers<Settled<Value>>();
+  readonly #overdue = Promise.withResolvers<undefined>();
+  #hasEnded = false;
+  #stopTimer: (() => void) | undefined;
+
+  constructor(owner: Logged, work: Work<Info, Value>) {
+    this.#owner = owner;
+    this.#work = work;
+  }
+
+  /** Resolves when the interceptors have returned. They can have replaced an error, but not a value. */
+  async run(): Promise<Settled<Value>> {
+    const result = await this.#enter(0);
+    this.#stopTimer?.();
+    return result;
+  }
+
+  /** Only the first call counts. Work that has not started by then never starts. */
+  end(result: Settled<Value>): void {
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
+    this.#ended.resolve(result);
+    this.#stopTimer = this.#owner.environment.trialTimers.set(RETURN_MS_MAX, () => {
+      this.#overdue.resolve(undefined);
+      this.#warn(`did not return within ${RETURN_MS_MAX / 1_000}s of the end, and is no longer awaited`);
+    });
+  }
+
+  async #enter(depth: number): Promise<Settled<Value>> {
+    const { hooks, info, kind } = this.#work;
+    const hook = hooks[depth];
+    if (hook === undefined || this.#hasEnded) {
+      if (!this.#hasEnded) this.#work.start();
+      return await this.#ended.promise;
+    }
+    let inner: Promise<Settled<Value>> | undefined;
+    const next = (): Promise<Value> => {
+      inner ??= this.#enter(depth + 1);
+      const result = inner.then(unwrap);
+      // The error is reported even if the interceptor ignores this promise.
+      result.catch(() => undefined);
+      return result;
+    };
+    const own = await Promise.race([settle(() => hook(info, next)), this.#overdue.promise]);
+    const thrown = own !== undefined && "error" in own ? own : undefined;
+    if (inner === undefined) {
+      const { error } = thrown ?? {
+        error: new UsageError(
+          `The ${kind} interceptor returned without calling next(). Return or await next().`,
+        ),
+      };
+      if (!this.#hasEnded) this.end(this.#work.prevented(error));
+      return await this.#ended.promise;
+    }
+    const result = await inner;
+    if ("error" in result) return thrown ?? result;
+    if (thrown !== undefined)
+      this.#warn(
+        `threw after next(), which does not change the result: ${messageOf(readable(thrown.error))}`,
+      );
+    return result;
+  }
+
+  #warn(problem: string): void {
+    logWarning(this.#owner, `the ${this.#work.kind} interceptor ${problem}`);
+  }
+}
+
+export async function settle(run: () => unknown): Promise<Settled<unknown>> {
+  try {
+    return { value: await run() };
+  } catch (error) {
+    return { error };
+  }
+}
+
+export function unwrap<Value>(result: Settled<Value>): Value {
+  if ("error" in result) throw result.error;
+  return result.value;
+}

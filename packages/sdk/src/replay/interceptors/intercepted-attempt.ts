@@ -1,0 +1,157 @@
+/**
+ * Runs an attempt inside its interceptors. This class sits between the engine and the session, where the time that
+ * interceptors take is indistinguishable from network latency and therefore cannot affect a replay.
+ *
+ * The session opens when the innermost interceptor calls `next`. Its last message is sent after the interceptors have returned,
+ * because a serverless platform may stop the process once it has responded.
+ */
+import {
+  endsAttempt,
+  MessageType,
+  type AttemptInfo,
+  type AttemptOutcome,
+  type EngineEnd,
+  type EngineMessage,
+  type Result,
+  type SdkEnd,
+  type SdkMessage,
+  type StartMessage,
+} from "@holdfast/protocol";
+
+import { retryAfterMs } from "../../definition/retry.ts";
+import { readable } from "../../errors.ts";
+import type { Environment } from "../environment.ts";
+import { errorOf, handlerError, logFailedAttempt, logUnhandled, logWarning } from "../failure.ts";
+import { Session, type Program } from "../session.ts";
+import { queueMicrotask } from "../turns.ts";
+import { attemptInfo } from "./attempt-info.ts";
+import { Chain } from "./chain.ts";
+import type { Hooks } from "./interceptor-options.ts";
+import { StepInterceptors } from "./step-interceptors.ts";
+
+export class InterceptedAttempt implements SdkEnd {
+  readonly start: StartMessage;
+  readonly environment: Environment;
+  readonly #engine: EngineEnd;
+  readonly #program: Program;
+  readonly #hooks: Hooks;
+  /** The messages that arrived before the session opened. */
+  readonly #buffered: EngineMessage[] = [];
+  #chain: Chain<AttemptInfo, AttemptOutcome> | undefined;
+  #session: Session | undefined;
+  /** The handler's result, from this attempt or from the journal. */
+  #output: Result | undefined;
+  #sendEnd: (() => void) | undefined;
+  #hasBegun = false;
+  #isAborted = false;
+
+  constructor(
+    start: StartMessage,
+    engine: EngineEnd,
+    environment: Environment,
+    program: Program,
+    hooks: Hooks,
+  ) {
+    this.start = start;
+    this.environment = environment;
+    this.#engine = engine;
+    this.#program = program;
+    this.#hooks = hooks;
+    environment.left.attemptBegins(this);
+  }
+
+  receive(message: EngineMessage): void {
+    if (message.type === MessageType.Output) this.#output = message.result;
+    if (this.#session !== undefined) return this.#session.receive(message);
+    this.#buffered.push(message);
+    // Requests can overtake the journal. If its first entry is not the input, the session reports the violation.
+    const isRequest =
+      message.type === MessageType.SuspendRequest || message.type === MessageType.AwaitingRequest;
+    if (this.#hasBegun || isRequest) return;
+    this.#hasBegun = true;
+    const info = attemptInfo(this.start, message.type === MessageType.Input ? message : undefined);
+    const { contexts } = this.environment;
+    const run = (): void => void this.#run(info);
+    queueMicrotask(() => (contexts === undefined ? run() : contexts.runHandler(this, run)));
+  }
+
+  abort(reason: string): void {
+    this.#isAborted = true;
+    this.environment.left.attemptEnds(this);
+    this.#session?.abort(reason);
+    this.#chain?.end({
+      value: { status: "aborted", error: new Error(`the attempt was aborted: ${reason}`) },
+    });
+  }
+
+  unhandledRejection(reason: unknown): void {
+    logUnhandled(this, reason);
+  }
+
+  async #run(info: AttemptInfo): Promise<void> {
+    if (this.#isAborted) return;
+    this.#chain = new Chain(this, {
+      kind: "attempt",
+      hooks: this.#hooks.attempt,
+      info,
+      start: () => this.#open(info),
+      prevented: (error) => ({ value: this.#fail(readable(error)) }),
+    });
+    // A test engine does not advance its clock while interceptors are running.
+    this.environment.awaitedSchemas?.add(this);
+    await this.#chain.run();
+    this.environment.awaitedSchemas?.delete(this);
+    this.environment.left.attemptEnds(this);
+    if (!this.#isAborted) this.#sendEnd?.();
+  }
+
+  #open(info: AttemptInfo): void {
+    const { start, environment } = this;
+    environment.awaitedSchemas?.delete(this);
+    const engine: EngineEnd = {
+      receive: (message) => {
+        if (message.type === MessageType.Output) this.#output = message.result;
+        if (endsAttempt(message)) this.#end(this.#outcomeOf(message), () => this.#engine.receive(message));
+        else this.#engine.receive(message);
+      },
+      closed: (reason) => this.#end({ status: "suspended" }, () => this.#engine.closed(reason)),
+    };
+    const session = new Session(start, engine, environment, this.#program);
+    this.#session = session;
+    // A newer attempt aborts the session directly.
+    const { abortSignal } = session;
+    abortSignal.addEventListener("abort", () =>
+      this.#chain?.end({ value: { status: "aborted", error: abortSignal.reason as Error } }),
+    );
+    session.outerContext = environment.contexts?.capture();
+    if (this.#hooks.step.length > 0)
+      session.stepInterceptors = new StepInterceptors(this, this.#hooks.step, info);
+    for (const message of this.#buffered.splice(0)) session.receive(message);
+  }
+
+  #end(outcome: AttemptOutcome, send: () => void): void {
+    this.#sendEnd ??= send;
+    this.environment.awaitedSchemas?.add(this);
+    this.#chain?.end({ value: outcome });
+  }
+
+  /** Even a terminal error fails only the attempt, because the undo steps cannot run without the handler. */
+  #fail(error: unknown): AttemptOutcome {
+    const delayMs = retryAfterMs(error, this.environment.now(), (problem) => logWarning(this, problem));
+    const failure = handlerError(error, delayMs);
+    const message = { ...failure, message: `interceptor: ${failure.message}` };
+    this.#sendEnd = () => this.#engine.receive(message);
+    logFailedAttempt(this, message);
+    return this.#outcomeOf(message);
+  }
+
+  #outcomeOf(last: SdkMessage): AttemptOutcome {
+    if (last.type === MessageType.Suspension) return { status: "suspended" };
+    if (last.type === MessageType.Error)
+      return { status: "errored", error: Object.assign(new Error(last.message), { stack: last.stacktrace }) };
+    const output = this.#output;
+    return output?.kind === "failure"
+      ? { status: "failed", error: errorOf(output.failure) }
+      : { status: "succeeded" };
+  }
+}
