@@ -30,6 +30,7 @@ import { hooksOf, type Hooks } from "../replay/interceptors/interceptor-options.
 import { Session, type Program } from "../replay/session.ts";
 import { scopeOf } from "../replay/stored-values.ts";
 import { describeIssues, type StandardIssue, type StandardSchema } from "../standard-schema.ts";
+import { OutsideWaits } from "./outside-waits.ts";
 import { reportTags } from "./report-tags.ts";
 import { warnOfRoundedInput } from "./rounded-input.ts";
 import { decodeScheduledInput } from "./scheduled-input.ts";
@@ -41,6 +42,7 @@ export class ProgramTable {
   /** Keyed by "service/handler", followed by `VERIFY_SUFFIX`. */
   readonly #verifiers = new Map<string, Verifier>();
   readonly #hooks: Hooks | undefined;
+  readonly #outsideWaits = new OutsideWaits();
 
   constructor(definitions: readonly Definition[], interceptors?: readonly Interceptor[]) {
     this.#hooks = hooksOf(interceptors);
@@ -65,6 +67,7 @@ export class ProgramTable {
   ): SdkEnd {
     const program = this.#programs.get(start.service)?.get(start.handler);
     if (start.isTrial !== true) {
+      this.#outsideWaits.watch(environment);
       if (this.#hooks !== undefined && program !== undefined)
         return new InterceptedAttempt(start, engine, environment, program, this.#hooks);
       return new Session(start, engine, environment, program ?? absent(start));
