@@ -86,6 +86,8 @@ export type OpenOperation = {
   readonly failures: number;
   readonly lastFailure: string;
   readonly nextTryAt: number;
+  /** For a call with a timeout, the key of its timer. */
+  readonly deadline?: string | undefined;
 };
 
 /** An operation that is waiting for an invocation to complete. */
@@ -179,6 +181,10 @@ export type InvocationExtras = CallExtras & {
   readonly tags?: Tags;
   /** The key of the timer that expires the invocation if it has not started in time. */
   readonly expiry?: string;
+  /** The key of the timer that cancels the invocation. See `rules/deadlines.ts`. */
+  readonly deadline?: string;
+  /** Set once a deadline has cancelled the invocation. */
+  readonly isPastDeadline?: true;
   /** The id of the invocation that `onFailure` started. */
   readonly failureHandler?: string;
   /** The key of the handler's bucket. Set while the invocation is holding or waiting for a slot in that bucket. */
@@ -500,13 +506,22 @@ export type SliceKind = (typeof SLICE_KINDS)[number];
 
 export type TimerRow = {
   /** A `promises` timer expires the promises of a workflow that has not started. */
-  readonly kind: "sleep" | "start" | "retry" | "promises" | "schedule" | "expiry" | "rate" | SliceKind;
+  readonly kind:
+    | "sleep"
+    | "start"
+    | "retry"
+    | "promises"
+    | "schedule"
+    | "expiry"
+    | "rate"
+    | "deadline"
+    | SliceKind;
   /**
    * The invocation id. For `promises`, the key of the workflow's row. For `schedule`, the schedule's name. For `rate`, the
    * bucket's key. For a slice, the subject of the operation.
    */
   readonly id: string;
-  /** Completion id of a sleep; 0 otherwise. */
+  /** Completion id of a sleep, or of a call with a deadline; 0 otherwise. */
   readonly completionId: number;
 };
 

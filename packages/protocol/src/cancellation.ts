@@ -51,8 +51,13 @@ export type StopDetails = {
   readonly abandonedSteps?: readonly string[];
 };
 
-export function stopDetailsOf(failure: WithMetadata): StopDetails {
-  const cancelReason = cancelReasonOf(failure);
+export function stopDetailsOf(
+  failure: WithMetadata & { readonly code: number; readonly message: string },
+): StopDetails {
+  // The engine stores this constant when a request cancels an invocation that has not started.
+  const isRequested =
+    failure.code === 409 && failure.message === "cancelled" && (failure.metadata ?? []).length === 0;
+  const cancelReason = isRequested ? "request" : cancelReasonOf(failure);
   const abandonedSteps = abandonedStepsOf(failure);
   return { ...(cancelReason && { cancelReason }), ...(abandonedSteps.length > 0 && { abandonedSteps }) };
 }

@@ -12,6 +12,7 @@ export const FLOW_OPTIONS: OptionNames<FlowControl & QueueOptions> = {
   limitKey: true,
   priority: true,
   expireAfter: true,
+  timeout: true,
   debounce: true,
   debounceMax: true,
   singleton: true,

@@ -4,7 +4,7 @@ import { HANDLER_RULE } from "./flow-control.ts";
 import { queueOptionsOf, readQueueOptions, type Queueing, type QueueOptions } from "./queue-options.ts";
 
 /** The settings of a limit rule. Any queue options in the rule act as defaults for the calls that it matches. */
-export type LimitRuleOptions = Omit<QueueOptions, "group"> & {
+export type LimitRuleOptions = Omit<QueueOptions, "group" | "timeout"> & {
   /** The maximum number of invocations that run concurrently. 0 pauses them. */
   readonly concurrency?: number;
   /** The maximum number of attempts that start per period, such as "100/1s" or "5/m". Starts are spread evenly. */
@@ -73,7 +73,7 @@ export function readRuleLimits(pattern: string, given: Given): RuleLimits | stri
   if (!isCount(weight, 1, WEIGHT_MAX)) return `weight must be an integer from 1 to ${WEIGHT_MAX}`;
   const rate = readRate(given);
   if (typeof rate === "string") return rate;
-  const queueing = readQueueOptions({ ...given, group: undefined });
+  const queueing = readQueueOptions({ ...given, group: undefined, timeout: undefined });
   if (typeof queueing === "string") return queueing;
   const isOfHandler = pattern.startsWith(HANDLER_RULE);
   if (!isOfHandler && (queueing?.debounceMs ?? queueing?.debounceMaxMs ?? queueing?.singleton) !== undefined)

@@ -14,6 +14,8 @@ export type QueueOptions = {
    * A call that replaces a singleton that has already started does not expire.
    */
   readonly expireAfter?: Duration | number;
+  /** Cancels the invocation if it has not completed this long after it was due. The time in a queue counts. */
+  readonly timeout?: Duration | number;
   /** Delays the call by this long. If a newer call in its group arrives first, this call fails with `superseded`. */
   readonly debounce?: Duration | number;
   /**
@@ -37,6 +39,7 @@ export type QueueOptions = {
 export type Queueing = {
   readonly priority?: number;
   readonly expireAfterMs?: number;
+  readonly timeoutMs?: number;
   readonly debounceMs?: number;
   readonly debounceMaxMs?: number;
   readonly singleton?: "drop" | "replace";
@@ -50,7 +53,7 @@ const PRIORITY_MAX = 10;
 export const PRIORITY_STEP_MS = 60_000;
 const GROUP_CHARACTERS_MAX = 1_024;
 const WAIT_MS_MAX = 366 * 24 * 3_600_000;
-const DURATIONS = ["expireAfter", "debounce", "debounceMax"] as const;
+const DURATIONS = ["expireAfter", "debounce", "debounceMax", "timeout"] as const;
 const QUEUE_OPTION_NAMES = ["priority", ...DURATIONS, "singleton", "group"] as const;
 
 /** Validates the options. Returns the stored form, an error message, or `undefined` if no option is set. */
@@ -58,8 +61,14 @@ export function readQueueOptions(given: Given | undefined): Queueing | string | 
   if (given === undefined || given === null) return undefined;
   const { priority, singleton, group } = given;
   if (
-    (priority ?? given.expireAfter ?? given.debounce ?? given.debounceMax ?? singleton ?? group ?? null) ===
-    null
+    (priority ??
+      given.expireAfter ??
+      given.timeout ??
+      given.debounce ??
+      given.debounceMax ??
+      singleton ??
+      group ??
+      null) === null
   )
     return undefined;
   const read: { -readonly [Name in keyof Queueing]: Queueing[Name] } = {};
@@ -78,6 +87,7 @@ export function readQueueOptions(given: Given | undefined): Queueing | string | 
       return `${name} must be a duration of at most one year, such as "30s"`;
     read[`${name}Ms`] = Math.ceil(Math.abs(ms));
   }
+  if (read.timeoutMs === 0) return "timeout must be longer than 0. Omit it for no limit";
   if (isSet(singleton)) {
     if (singleton !== "drop" && singleton !== "replace") return 'singleton must be "drop" or "replace"';
     read.singleton = singleton;

@@ -29,6 +29,11 @@ export function callOptions(verb: "call" | "send") {
     scope: { type: "string", value: "SCOPE", help: "scope of the call, e.g. a tenant" },
     "limit-key": { type: "string", value: "KEY", help: "limit key within the scope: a or a/b" },
     ...queueOptions,
+    "cancel-after": {
+      type: "string",
+      value: "DURATION",
+      help: "cancel the invocation this long after it was due",
+    },
     group: {
       type: "string",
       value: "NAME",

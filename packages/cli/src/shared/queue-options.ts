@@ -29,12 +29,16 @@ export const queueOptions = {
 } as const satisfies OptionSpecs;
 
 export function readQueue(
-  options: ValuesOf<typeof queueOptions> & { readonly group?: string | undefined },
+  options: ValuesOf<typeof queueOptions> & {
+    readonly group?: string | undefined;
+    readonly "cancel-after"?: string | undefined;
+  },
 ): QueueOptions {
   const { priority, debounce, singleton, group } = options;
   const queueing = readQueueOptions({
     priority: priority !== undefined && /^[+-]?\d+$/.test(priority) ? Number(priority) : priority,
     expireAfter: options["expire-after"],
+    timeout: options["cancel-after"],
     debounce,
     debounceMax: options["debounce-max"],
     singleton,
@@ -42,6 +46,6 @@ export function readQueue(
   });
   if (typeof queueing !== "string") return queueOptionsOf(queueing ?? {});
   throw usageError(
-    `--${queueing.replace(/^(expire|debounce)([A-Z])/, (_, first: string, next: string) => `${first}-${next.toLowerCase()}`)}`,
+    `--${queueing.replace(/^timeout/, "cancel-after").replace(/^(expire|debounce)([A-Z])/, (_, first: string, next: string) => `${first}-${next.toLowerCase()}`)}`,
   );
 }

@@ -254,6 +254,10 @@ function checkTimer(tables: Tables, key: string, timer: Readonly<TimerRow>): str
       : `is not the current timer of the bucket ${timer.id}`;
   const row = tables.invocations.get(timer.id);
   if (row === undefined) return `belongs to ${timer.id}, which does not exist`;
+  if (timer.kind === "deadline") {
+    const owner = timer.completionId === 0 ? row.extras : row.open.get(timer.completionId);
+    return owner?.deadline === key ? undefined : `is a deadline of ${row.id} that no longer applies`;
+  }
   if (timer.kind === "expiry")
     return row.extras?.expiry === key ? undefined : `would expire ${row.id}, which is no longer waiting`;
   if (timer.kind === "sleep") {

@@ -23,7 +23,7 @@ import type {
   OpenOperation,
   Waiter,
 } from "../rows.ts";
-import { BinaryReader, BinaryWriter } from "./binary.ts";
+import { BinaryReader, BinaryWriter, DecodeError } from "./binary.ts";
 import { joinParts, partsOf, lengthOf, type ByteParts } from "./byte-parts.ts";
 import { readOptionalResult, writeOptionalResult } from "./result-codec.ts";
 import { checkVersion } from "./row-version.ts";
@@ -53,7 +53,7 @@ const STATUSES: readonly InvocationStatus[] = [
   "completed",
   "ready",
 ];
-const OPEN_KINDS: ReadonlyArray<OpenOperation["kind"] | CallMode> = [
+const OPEN_KINDS: ReadonlyArray<OpenOperation["kind"] | CallMode | "deadline"> = [
   "run",
   "sleep",
   "call",
@@ -65,6 +65,8 @@ const OPEN_KINDS: ReadonlyArray<OpenOperation["kind"] | CallMode> = [
   "owned",
   "cleanup",
   "cancelled",
+  // A prefix. The key of the timer and the actual kind follow it.
+  "deadline",
 ];
 const WAITER_KINDS: ReadonlyArray<Waiter["kind"]> = ["call", "attach"];
 const EVENT_KINDS: ReadonlyArray<InvocationEvent["kind"]> = [
@@ -249,6 +251,10 @@ function writeEvent(event: InvocationEvent): void {
 
 function writeOperation(completionId: number, operation: OpenOperation): void {
   writer.uint(completionId);
+  if (operation.deadline !== undefined) {
+    writeWord(writer, OPEN_KINDS, "deadline");
+    writer.string(operation.deadline);
+  }
   writeWord(writer, OPEN_KINDS, operation.mode ?? operation.kind);
   writer.string(operation.detail);
   writer.uint(operation.since);
@@ -362,7 +368,10 @@ function readEvent(reader: BinaryReader): InvocationEvent {
 
 function readOpen(reader: BinaryReader): readonly [number, OpenOperation] {
   const completionId = reader.uint();
-  const word = readWord(reader, OPEN_KINDS);
+  const first = readWord(reader, OPEN_KINDS);
+  const deadline = first === "deadline" ? reader.string() : undefined;
+  const word = deadline === undefined ? first : readWord(reader, OPEN_KINDS);
+  if (word === "deadline") throw new DecodeError("An operation has two deadlines");
   const isMode = word === "owned" || word === "cleanup" || word === "cancelled";
   return [
     completionId,
@@ -375,6 +384,7 @@ function readOpen(reader: BinaryReader): readonly [number, OpenOperation] {
       lastFailure: reader.string(),
       nextTryAt: reader.uint(),
       ...(isMode && { mode: word }),
+      ...(deadline !== undefined && { deadline }),
     },
   ];
 }

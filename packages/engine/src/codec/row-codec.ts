@@ -33,6 +33,8 @@ const DEPLOYMENT_VERSION = 2;
 const LIMITS_VERSION = 2;
 /** Used only for an object that has lists. */
 const LISTS_VERSION = 2;
+/** Positions in `TIMER_KINDS` are stored, so newer slice kinds follow "deadline". */
+const SLICES_BEFORE_DEADLINE = 14;
 const TIMER_KINDS: ReadonlyArray<TimerRow["kind"]> = [
   "sleep",
   "start",
@@ -41,7 +43,9 @@ const TIMER_KINDS: ReadonlyArray<TimerRow["kind"]> = [
   "schedule",
   "expiry",
   "rate",
-  ...SLICE_KINDS,
+  ...SLICE_KINDS.slice(0, SLICES_BEFORE_DEADLINE),
+  "deadline",
+  ...SLICE_KINDS.slice(SLICES_BEFORE_DEADLINE),
 ];
 
 const writer = new BinaryWriter();

@@ -238,7 +238,7 @@ export class Split {
   }
 
   #timer({ kind, id }: TimerRow): Copies {
-    if (["sleep", "start", "retry", "expiry", "ending"].includes(kind)) return this.#ofId(id);
+    if (["sleep", "start", "retry", "expiry", "deadline", "ending"].includes(kind)) return this.#ofId(id);
     if (["rate", "limits", "limit-sweep", "backlog", "probe"].includes(kind)) return "none";
     if (kind === "permit-report" || kind === "permit-grants") return "none";
     if (kind === "schedule" || kind === "batch") return this.#old.partition;

@@ -7,6 +7,7 @@ import { MessageType, type Command } from "@holdfast/protocol";
 import { must } from "../assert.ts";
 import type { Invocation } from "../rows.ts";
 import { callModeOf, setCallMode } from "../rules/call-ownership.ts";
+import { setCallDeadline } from "../rules/deadlines.ts";
 import type { Fold } from "../rules/fold.ts";
 import type { Tables } from "../tables/tables.ts";
 import { waitForCallee } from "./attempt-messages/call.ts";
@@ -65,6 +66,7 @@ export function waitAgain(
     const called = must(fold.tables.invocations.get(callee ?? ""), "callee");
     waitForCallee(context, command.completionId, called);
   }
-  if (command.type === MessageType.Call)
-    setCallMode(row, command.completionId, callModeOf(fold.tables, command));
+  if (command.type !== MessageType.Call) return;
+  setCallMode(row, command.completionId, callModeOf(fold.tables, command));
+  setCallDeadline(fold, row, command);
 }

@@ -76,6 +76,8 @@ export function createRestart(
     for (const list of known.extras.lists) holdList(fold, row, list);
     setExtras(row, { listBytes: known.extras.listBytes });
   }
+  const timeoutMs = known.extras?.queueing?.timeoutMs;
+  if (timeoutMs !== undefined) setExtras(row, { queueing: { timeoutMs } });
   fold.watcher?.created(row);
   if (row.target.kind === "run") editObject(fold.tables, row.target).runId = row.id;
   if (isPartial)

@@ -5,13 +5,14 @@ import { assert } from "../assert.ts";
 import type { SliceKind, TimerRow } from "../rows.ts";
 import { becomeDue, expireWaiting } from "../rules/admission.ts";
 import { drainBacklog, probeDeployment } from "../rules/backlog-drain.ts";
+import { cancelCall, cancelCallTree } from "../rules/cancel-tree.ts";
 import { continueDeadlockSearches } from "../rules/deadlock-slices.ts";
 import { deliverPending } from "../rules/deliveries.ts";
 import { continueEnding } from "../rules/ending.ts";
 import { continueStarts, startBatch } from "../rules/event-starts.ts";
 import { expireEvent, startEventRetention } from "../rules/event-topics.ts";
 import { deliverDue } from "../rules/event-waits.ts";
-import type { Fold } from "../rules/fold.ts";
+import { setExtras, type Fold } from "../rules/fold.ts";
 import { completeOperation } from "../rules/journal.ts";
 import { dropEmptyBucket } from "../rules/limit-buckets.ts";
 import { payOff, watchDebt } from "../rules/limit-rates.ts";
@@ -99,6 +100,9 @@ function fireTimer(fold: Fold, key: string, timer: TimerRow): void {
     case "expiry":
       expireWaiting(fold, fold.tables.invocations.edit(timer.id));
       return;
+    case "deadline":
+      passDeadline(fold, key, timer);
+      return;
     case "rate":
       payOff(fold, timer.id);
       startWaiting(fold, [timer.id]);
@@ -110,4 +114,20 @@ function fireTimer(fold: Fold, key: string, timer: TimerRow): void {
     default:
       SLICES[timer.kind](fold, timer.id);
   }
+}
+
+function passDeadline(fold: Fold, key: string, { id, completionId }: TimerRow): void {
+  const known = fold.tables.invocations.get(id);
+  const operation = known?.open.get(completionId);
+  // The timers of a completed caller can be waiting for their removal.
+  if (known?.extras?.deadline !== key && operation?.deadline !== key) return;
+  const row = fold.tables.invocations.edit(id);
+  if (operation?.deadline === key) {
+    const { deadline: _deadline, ...rest } = operation;
+    row.open.set(completionId, rest);
+    cancelCall(fold, row, completionId, "timeout");
+    return;
+  }
+  setExtras(row, { deadline: undefined });
+  cancelCallTree(fold, id, "", "timeout");
 }

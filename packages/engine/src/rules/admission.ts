@@ -11,6 +11,7 @@ import { isInBacklog } from "./backlog.ts";
 import { dropEmptyGroup, editGroup, groupKeyOf } from "./call-groups.ts";
 import { cancelCallTree } from "./cancel-tree.ts";
 import { completeInvocation } from "./completion.ts";
+import { setDeadline } from "./deadlines.ts";
 import { enterStatus, setExtras, type Fold } from "./fold.ts";
 import { pausesOf } from "./limit-buckets.ts";
 import { needsPermits } from "./limit-permits.ts";
@@ -65,6 +66,7 @@ export function becomeDue(fold: Fold, row: Invocation): void {
     startOrQueue(fold, row);
     return;
   }
+  setDeadline(fold, row, queueing.timeoutMs);
   const key = groupKeyOf(row);
   const mayExpire = key === undefined || !replacesUnexpiring(fold, key, queueing);
   if (key === undefined) startOrQueue(fold, row);

@@ -6,6 +6,7 @@ import { isEighthEdition } from "../limits.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
 import { objectKeyOf, type Tables } from "../tables/tables.ts";
 import { noteStart } from "./breaker.ts";
+import { setDeadline } from "./deadlines.ts";
 import { enterStatus, type Fold } from "./fold.ts";
 import { addIdentity } from "./identity.ts";
 import { tellOfPassed } from "./passed-entries.ts";
@@ -23,6 +24,10 @@ export function runAttempt(fold: Fold, row: Invocation): void {
   row.attempt += 1;
   if (row.startedAt === 0) row.startedAt = fold.at;
   if (row.deployment === undefined) pin(fold, row, fold.tables.service(row.target.service)?.deployment);
+  if (row.attempt === 1) {
+    const { manifest } = fold.tables.handlerSettings(row.deployment, row.target.service, row.target.handler);
+    setDeadline(fold, row, manifest?.timeoutMs);
+  }
   noteStart(fold.tables, row.deployment ?? "");
   row.restateVersion = restateVersionOf(fold, row);
   fold.effects.push({

@@ -84,9 +84,15 @@ function reachesCallee(fold: Fold, task: Task, reason: CancelReason): boolean {
   const callee = inFlight(fold, task.subject);
   if (callee === undefined) return false;
   if (task.number === 0) return true;
-  if (!isSpared(fold.tables, callee, task)) return callee.cancelledInAttempt === 0 || hasGoneOn(fold, callee);
+  if (!isSpared(fold.tables, callee, task))
+    return callee.cancelledInAttempt === 0 || isFirstDeadline(callee, reason) || hasGoneOn(fold, callee);
   releaseCall(fold, task, reason);
   return false;
+}
+
+/** The first deadline is never treated as a repeated cancellation, because the handler may have swallowed the earlier one. */
+function isFirstDeadline({ extras }: Readonly<Invocation>, reason: CancelReason): boolean {
+  return reason === "timeout" && extras?.isPastDeadline !== true;
 }
 
 function inFlight({ tables }: Fold, id: string): Readonly<Invocation> | undefined {
@@ -109,7 +115,10 @@ function cancel(fold: Fold, row: Invocation, { by, reason }: Cause, isRoot: bool
     return callees;
   }
   deliverPending(fold, row.id);
+  const isDeadline = isFirstDeadline(row, reason);
+  if (isDeadline) setExtras(row, { isPastDeadline: true });
   const isRepeated =
+    !isDeadline &&
     row.cancelledInAttempt > 0 &&
     isFifthEdition(fold.tables.settings) &&
     (row.id === by || !hasGoneOn(fold, row));

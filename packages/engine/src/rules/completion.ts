@@ -7,6 +7,7 @@ import type { Invocation } from "../rows.ts";
 import { objectKeyOf } from "../tables/tables.ts";
 import type { Task } from "../task-rows.ts";
 import { leaveGroup } from "./call-groups.ts";
+import { clearDeadline, removeOperation, withTimeoutReason } from "./deadlines.ts";
 import { deliverToAll } from "./deliveries.ts";
 import { clearEnding } from "./ending-state.ts";
 import { removeEventWaiter } from "./event-waits.ts";
@@ -46,7 +47,8 @@ export function completeInvocation(fold: Fold, row: Invocation, outcome: Result)
  */
 export function recordOutcome(fold: Fold, row: Invocation, outcome: Result): void {
   assert(row.status !== "completed", `second outcome for ${row.id}`);
-  const result: Result = outcome.kind === "void" ? { kind: "value", value: NO_BYTES } : outcome;
+  const result: Result =
+    outcome.kind === "void" ? { kind: "value", value: NO_BYTES } : withTimeoutReason(row, outcome);
   const wasQueued = row.status === "queued";
   endStreams(fold, row, result);
   releaseSlot(fold, row);
@@ -89,10 +91,11 @@ function stopWaiting(fold: Fold, row: Invocation): void {
   row.timer = "";
   row.nextRetryAt = 0;
   clearExpiry(fold, row);
+  clearDeadline(fold, row);
   if (row.extras?.ending !== undefined) clearEnding(fold, row);
   // An operation whose result was about to be delivered is no longer in a waiter list.
   for (const { task } of fold.tables.tasks.withdrawAll(row.id))
-    if (isDelivery(task)) row.open.delete(task.number);
+    if (isDelivery(task)) removeOperation(fold, row, task.number);
   if (row.open.size > 0) closeOperations(fold, row);
   row.awaiting = undefined;
   row.output = undefined;
@@ -103,7 +106,10 @@ function closeOperations(fold: Fold, row: Invocation): void {
   const promises = new Map<string, number[]>();
   let free = FREE_OPERATIONS;
   row.open.forEach((operation, number) => {
-    const { kind, detail, timer } = operation;
+    const { kind, detail, timer, deadline } = operation;
+    if (deadline !== undefined && spend(fold)) clearTimer(fold, deadline);
+    else if (deadline !== undefined)
+      deferred.push({ kind: "clear-timer", subject: deadline, source: row.id, number });
     if (kind === "promise") {
       if (!promises.has(detail)) promises.set(detail, []);
       promises.get(detail)?.push(number);

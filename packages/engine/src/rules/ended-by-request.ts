@@ -1,5 +1,5 @@
 /** Distinguishes cancellations, kills and displaced calls from failures. */
-import type { Failure } from "@holdfast/protocol";
+import { cancelReasonOf, KILLED, type Failure } from "@holdfast/protocol";
 
 import type { Invocation } from "../rows.ts";
 
@@ -16,8 +16,9 @@ const DISPLACED: ReadonlySet<string> = new Set(["superseded", "dropped"]);
 const PROTOCOL_MESSAGE = /^(?:cancell?ed|killed)$|^Superseded by |^Dropped: /i;
 
 /** Returns true if the invocation or its callee was cancelled, killed, or displaced by a debounce or a singleton. */
-export function endedByRequest({ result, cancelledInAttempt }: Readonly<Invocation>): boolean {
-  if (result?.kind !== "failure") return false;
+export function endedByRequest(row: Readonly<Invocation>): boolean {
+  const { result, cancelledInAttempt } = row;
+  if (result?.kind !== "failure" || hasTimedOut(row)) return false;
   const { code, message } = result.failure;
   // A handler may wrap the cancellation in an error of its own, which has no known code.
   if (cancelledInAttempt > 0 && (code === CONFLICT || /cancel/i.test(message))) return true;
@@ -31,4 +32,11 @@ export function endedByRequest({ result, cancelledInAttempt }: Readonly<Invocati
 export function wasDisplaced({ metadata = [] }: Failure): boolean {
   const [key, code = ""] = metadata[0] ?? [];
   return metadata.length === 1 && key === "holdfast.code" && DISPLACED.has(code);
+}
+
+/** Returns true if the invocation failed because of its own deadline or that of a callee. An operator's kill takes precedence. */
+export function hasTimedOut({ result, extras }: Readonly<Invocation>): boolean {
+  if (result?.kind !== "failure" || result.failure.message === KILLED) return false;
+  const reason = cancelReasonOf(result.failure) ?? extras?.cancelReason;
+  return reason === "timeout" || reason === "callee-timeout";
 }

@@ -13,6 +13,7 @@ import {
 import { assert } from "../assert.ts";
 import type { AwaitingSet, Invocation, JournalEntry, OpenOperation } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
+import { removeOperation } from "./deadlines.ts";
 import { closeWait, countEndedCall } from "./ending-state.ts";
 import type { Fold } from "./fold.ts";
 import { startAttempt } from "./next-attempt.ts";
@@ -117,7 +118,7 @@ export function completeOperation(
   const source = operation.kind === "sleep" ? operation.timer : operation.detail;
   if (source !== awaited.source) return;
   const row = fold.tables.invocations.edit(id);
-  row.open.delete(completionId);
+  removeOperation(fold, row, completionId);
   notify(fold, row, { type: completion.type, completionId, result: completion.result }, completion.cause);
 }
 

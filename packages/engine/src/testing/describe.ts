@@ -34,6 +34,8 @@ export function describeFields(value: object): string {
 const RESULT_KINDS = new Set(["value", "void", "failure", "invocation-id", "state-keys"]);
 
 export function isResult(value: object): value is NotificationResult {
+  // The source of a failure handler has the same kind as a failure.
+  if ("kind" in value && value.kind === "failure") return "failure" in value;
   return "kind" in value && RESULT_KINDS.has(String(value.kind));
 }
 

@@ -1,7 +1,7 @@
 /** The error with which the in-process client reports the failure of an invocation. */
 import {
   abandonedStepsOf,
-  cancelReasonOf,
+  stopDetailsOf,
   decodeValue,
   type CancelReason,
   type Failure,
@@ -30,7 +30,7 @@ export class InvocationFailedError extends Error {
     const data = metadata.get("holdfast.data");
     this.code = metadata.get("holdfast.code") ?? failure.code;
     this.status = failure.code;
-    this.cancelReason = cancelReasonOf(failure);
+    this.cancelReason = stopDetailsOf(failure).cancelReason;
     this.abandonedSteps = abandonedStepsOf(failure);
     this.invocationId = invocationId;
     this.errorName = metadata.get("holdfast.name") ?? "TerminalError";

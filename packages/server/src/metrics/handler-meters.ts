@@ -3,7 +3,13 @@
  * and updated with every later record. Reading them therefore takes constant time, however many invocations exist.
  */
 
-import type { FoldWatcher, Invocation, InvocationStatus, Target } from "@holdfast/engine";
+import {
+  hasTimedOut,
+  type FoldWatcher,
+  type Invocation,
+  type InvocationStatus,
+  type Target,
+} from "@holdfast/engine";
 import { KILLED, MessageType, type Result, type SdkMessage } from "@holdfast/protocol";
 import type { InvocationCount } from "@holdfast/storage";
 
@@ -207,7 +213,7 @@ export class HandlerMeters implements FoldWatcher {
     if (row.result?.kind === "failure") this.failedUndos.note(row);
     if (!this.#isLive) return;
     if (status === "completed") {
-      if (row.result !== undefined) meter.ended[outcomeOf(row.result)] += 1;
+      if (row.result !== undefined) meter.ended[hasTimedOut(row) ? "failed" : outcomeOf(row.result)] += 1;
       this.dropped.noteEnd(row);
       this.onCompleting?.(row);
       if (hasExpired(row)) meter.expired += 1;

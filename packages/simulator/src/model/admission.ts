@@ -3,6 +3,7 @@
  * singleton rule, and then the deadline by which it must start.
  */
 
+import { setDeadline } from "./deadlines.ts";
 import { cancel, complete, start } from "./lifecycle.ts";
 import { latest, memberOf, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { engineFailure } from "./texts.ts";
@@ -28,6 +29,7 @@ export function debounced(state: ModelState, invocation: ModelInvocation, startA
 }
 
 export function becomeDue(state: ModelState, invocation: ModelInvocation): void {
+  setDeadline(state, invocation, invocation.queueing.timeoutMs);
   const { singleton, expireAfterMs } = invocation.queueing;
   const active = memberOf(state, invocation, "active");
   const next = memberOf(state, invocation, "next");

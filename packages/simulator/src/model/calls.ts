@@ -26,6 +26,7 @@ import {
 import { becomeDue } from "./admission.ts";
 import { markCancelled, waitedFor } from "./call-state.ts";
 import { breakChain, cancelCall } from "./callees.ts";
+import { queueingOfCallee, setCallDeadline } from "./deadlines.ts";
 import { stopUnstarted } from "./deferred-stops.ts";
 import { inheritedCall, useUp } from "./inheritance.ts";
 import { entryOf, openOf } from "./journal.ts";
@@ -94,7 +95,7 @@ function submitCall(
   const input = { type: MessageType.Input, headers, value: parameter } as const;
   const isNamedSend = command.type === MessageType.OneWayCall && idempotencyKey !== undefined;
   const sentBy = isNamedSend ? `${caller.seedId}:${command.invocationIdCompletionId}` : undefined;
-  const queueing = isCancelled ? undefined : command.queueing;
+  const queueing = isCancelled ? undefined : queueingOfCallee(command);
   const submission = { id, target, idempotencyKey, inputHash, startAt, source, sentBy };
   const to = remoteOwnerOf(state, id);
   if (to !== undefined) {
@@ -229,6 +230,7 @@ export function waitFor(
   const kind = openOf(caller).get(completionId)?.type === MessageType.Call ? "call" : "attach";
   if (target.result === undefined) target.waiters.push({ kind, id: caller.id, completionId });
   else answer(state, caller, completionId, target.result);
+  setCallDeadline(state, caller, completionId);
 }
 
 export function closesCircle(state: ModelState, waiter: ModelInvocation, target: ModelInvocation): boolean {

@@ -3,10 +3,12 @@
 import { objectKeyOf, type Effect, type ObjectName, type Outcome, type Tables } from "@holdfast/engine";
 
 import { objectName } from "../object-name.ts";
-import { startedText } from "./lifecycle.ts";
 import type { ModelEffect } from "./model-state.ts";
 import type { Model, ModelOutcome } from "./model.ts";
+import type { ModelMessage } from "./partition-state.ts";
 import { readMessage } from "./receive.ts";
+import { startedText } from "./start-text.ts";
+import { inputOf } from "./submit.ts";
 import { ANY_WORDS, resultText, textOf } from "./texts.ts";
 import {
   entryText,
@@ -74,15 +76,21 @@ export function comparePartition(model: Model, tables: Tables): Difference[] {
 /** Compares the messages that the last record appended to the outboxes, including their numbers. */
 export function compareMessages(model: Model, effects: readonly Effect[], tables: Tables): Difference[] {
   const expected = model.state.sent.map(
-    ({ to, number, message }) => [`message ${number} to partition ${to}`, textOf(message)] as const,
+    ({ to, number, message }) => [`message ${number} to partition ${to}`, outboxText(message)] as const,
   );
   const found = effects.flatMap((effect) => {
     if (effect.kind !== "send-messages") return [];
     const [to, number] = [effect.to, effect.tail - 1];
     const message = readMessage(tables.partitions.message(to, number));
-    return [[`message ${number} to partition ${to}`, textOf(message)] as const];
+    return [[`message ${number} to partition ${to}`, outboxText(message)] as const];
   });
   return compareFields("outbox", new Map(expected), new Map(found));
+}
+
+/** Decodes the input of a failure handler, because the model does not predict the wording of its failure. */
+function outboxText(message: ModelMessage): string {
+  if (message.kind !== "invoke" || message.source.kind !== "failure") return textOf(message);
+  return textOf({ ...message, bytes: inputOf(message.bytes) });
 }
 
 function compareFields(of: string, model: Fields = NOTHING, product: Fields = NOTHING): Difference[] {

@@ -20,6 +20,7 @@ import {
   type Notification,
   type NotificationResult,
   type Result,
+  type Failure,
 } from "@holdfast/protocol";
 
 import { objectName } from "../object-name.ts";
@@ -32,7 +33,9 @@ import {
   setEndingTimer,
   type Call,
 } from "./call-state.ts";
-import { answerType, entryOf, openOf, recordedOn, signalsNamed } from "./journal.ts";
+import { isDeadlineOf, setDeadline, withTimeoutReason } from "./deadlines.ts";
+import { createFailureHandler, takePosition } from "./failure-handlers.ts";
+import { answerType, entryOf, openOf, signalsNamed } from "./journal.ts";
 import { allowsStart, areOpen, bucketsOf, countStart, setTimers, takesSlot } from "./limit-buckets.ts";
 import { handlerBucketFor } from "./limit-rules.ts";
 import { isOverdue, joinQueue, leaveQueue, nextToStart } from "./limit-turns.ts";
@@ -42,11 +45,12 @@ import { endRun } from "./schedule-state.ts";
 import {
   durationFor,
   followReplacement,
-  hasLazyState,
   usesRestateSdk,
   restateVersionFor,
   serviceOf,
+  manifestOf,
 } from "./services.ts";
+import { startText } from "./start-text.ts";
 import { closeExecutions, endStreams } from "./streams.ts";
 import {
   defer,
@@ -60,7 +64,7 @@ import {
   type Stack,
   type Task,
 } from "./tasks.ts";
-import { failure, messageText, resultText, textOf } from "./texts.ts";
+import { failure, messageText, resultText } from "./texts.ts";
 import { limitUnclaimed } from "./unclaimed.ts";
 
 /** The delay of an attempt whose invocation is about to be cancelled or killed. */
@@ -112,6 +116,7 @@ function run(state: ModelState, invocation: ModelInvocation): void {
   invocation.deployment ??= serviceOf(state, invocation.target.service)?.deployment;
   invocation.restateVersion = restateVersionFor(state, invocation);
   invocation.attempt += 1;
+  if (invocation.attempt === 1) setDeadline(state, invocation, manifestOf(state, invocation)?.timeoutMs);
   invocation.status = "running";
   invocation.knownEntries = invocation.journal.length;
   state.tell(invocation.id, `start ${startText(state, invocation)}`);
@@ -147,43 +152,13 @@ export function startReady(state: ModelState): void {
 export function stopWaiting(state: ModelState, invocation: ModelInvocation): void {
   invocation.awaiting = undefined;
   state.clearTimers(
-    ({ id, kind }) => id === invocation.id && kind !== "sleep" && kind !== "expiry" && kind !== "ending",
+    ({ id, kind }) =>
+      id === invocation.id &&
+      kind !== "sleep" &&
+      kind !== "expiry" &&
+      kind !== "deadline" &&
+      kind !== "ending",
   );
-}
-
-/** Describes the data that an attempt starts with. */
-function startText(state: ModelState, invocation: ModelInvocation): string {
-  const { target, journal, attempt, deployment, failuresSinceCommand, stepFailures } = invocation;
-  const isPlain = target.kind === "plain";
-  const isPartial = isPlain || hasLazyState(state, invocation);
-  const steps = [...openOf(invocation)]
-    .map(([id]) => [id, stepFailures.get(id)?.failures ?? 0] as const)
-    .filter(([, failures]) => failures > 0);
-  const recorded = recordedOn(invocation);
-  return startedText({
-    attempt,
-    deployment,
-    knownEntries: journal.length,
-    retryCount: failuresSinceCommand,
-    steps,
-    state: isPartial ? [] : [...state.object(target).state],
-    recordedOn: recorded === deployment ? "" : recorded,
-  });
-}
-
-export type Started = {
-  readonly attempt: number;
-  readonly deployment: string | undefined;
-  readonly knownEntries: number;
-  readonly retryCount: number;
-  readonly steps: ReadonlyArray<readonly [completionId: number, failures: number]>;
-  readonly state: ReadonlyArray<readonly [key: string, value: Uint8Array]>;
-  readonly recordedOn: string;
-};
-
-export function startedText(started: Started): string {
-  const state = [...started.state].sort(([a], [b]) => (a < b ? -1 : 1));
-  return textOf({ ...started, state });
 }
 
 // -- Notifications --
@@ -225,6 +200,7 @@ export function answer(
   const type = command === undefined ? undefined : answerType(command, completionId);
   if (type === undefined) return;
   invocation.targets.delete(completionId);
+  state.clearTimers(isDeadlineOf(invocation, completionId));
   notify(state, invocation, { type, completionId, result }, cause);
   invocation.cancelledCalls?.delete(completionId);
   if (invocation.ending !== undefined && openCalls(invocation).length === 0) endWait(state, invocation);
@@ -237,7 +213,7 @@ export function complete(state: ModelState, invocation: ModelInvocation, result:
   const stop = pendingStop(state, invocation);
   if (stop !== undefined)
     defer(state, stop === "kill" ? stopsOf(stop, invocation, callees(invocation)) : cancelsOf(invocation));
-  recordOutcome(state, invocation, result);
+  recordOutcome(state, invocation, withTimeoutReason(invocation, result));
 }
 
 function recordOutcome(state: ModelState, invocation: ModelInvocation, result: Result): void {
@@ -256,6 +232,7 @@ function recordOutcome(state: ModelState, invocation: ModelInvocation, result: R
   defer(state, leaves);
   invocation.awaiting = undefined;
   invocation.result = result;
+  if (result.kind === "failure") startFailureHandler(state, invocation, result.failure);
   if (target.kind === "exclusive") releaseLock(state, invocation);
   leaveGroup(state, invocation);
   if (target.kind === "run") closePromises(state, invocation);
@@ -269,6 +246,13 @@ function recordOutcome(state: ModelState, invocation: ModelInvocation, result: R
   }
   endRun(state, invocation);
   retain(state, invocation);
+}
+
+function startFailureHandler(state: ModelState, failed: ModelInvocation, cause: Failure): void {
+  const created = createFailureHandler(state, failed, cause);
+  if (created === undefined) return;
+  start(state, created);
+  if (created.status === "queued" && takePosition(state, failed, created)) startAttempt(state, created);
 }
 
 /** Removes a completed invocation from its singleton group, and starts the call that replaces it. */
@@ -427,7 +411,10 @@ export function cancelOnly(
     complete(state, invocation, cancelled(invocation.cancelReason));
     return awaited;
   }
-  const isRepeated = invocation.cancel !== "none" && (invocation.id === by || !hasGoneOn(state, invocation));
+  const isDeadline = reason === "timeout" && invocation.isPastDeadline !== true;
+  if (isDeadline) invocation.isPastDeadline = true;
+  const isRepeated =
+    !isDeadline && invocation.cancel !== "none" && (invocation.id === by || !hasGoneOn(state, invocation));
   if (!isRepeated) {
     if (invocation.cancel === "none") invocation.cancel = "told";
     invocation.cancelledAt = state.now;
@@ -541,7 +528,11 @@ export function calleeToCancel(
   if (callee === undefined || callee.status === "completed") return undefined;
   if (task.number === 0) return callee;
   if (!isSpared(state, callee, task))
-    return callee.cancel === "none" || hasGoneOn(state, callee) ? callee : undefined;
+    return callee.cancel === "none" ||
+      (reason === "timeout" && callee.isPastDeadline !== true) ||
+      hasGoneOn(state, callee)
+      ? callee
+      : undefined;
   release(state, task, reason);
   return undefined;
 }

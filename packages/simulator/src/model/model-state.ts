@@ -82,6 +82,7 @@ export type ModelInvocation = {
   cancel: "none" | "told" | "held";
   /** The time at which a cancellation was last delivered to the handler. */
   cancelledAt?: number;
+  isPastDeadline?: true;
   /** The reason of the first cancellation. */
   cancelReason?: CancelReason;
   /** The completion ids of the calls that were cancelled under a cancellation rule. */
@@ -172,6 +173,7 @@ export type ModelTimer = {
     | "start"
     | "retry"
     | "expiry"
+    | "deadline"
     | "promises"
     | "schedule"
     | "stream"

@@ -12,11 +12,11 @@ import type { DocumentChange, LogRecord, RecordBody } from "@holdfast/engine";
 
 import { becomeDue, expireWaiting } from "./admission.ts";
 import { attemptLost, attemptMessages } from "./attempts.ts";
-import { fireEnding } from "./callees.ts";
+import { fireEnding, cancelCall } from "./callees.ts";
 import { changeConfiguration, type Detail } from "./configuration.ts";
 import { runStack } from "./deferred-stops.ts";
 import { emit, expireEvent, startBatch } from "./events.ts";
-import { answer, startAttempt, startReady } from "./lifecycle.ts";
+import { answer, startAttempt, startReady, cancel } from "./lifecycle.ts";
 import { payDebt, setTimers } from "./limit-buckets.ts";
 import { ModelState, Refused, type ModelEffect } from "./model-state.ts";
 import { patchState } from "./object-state.ts";
@@ -139,6 +139,8 @@ function fire(state: ModelState, key: string): void {
   if (timer.kind === "sleep") answer(state, invocation, timer.completionId, { kind: "void" }, "timer");
   else if (timer.kind === "ending") fireEnding(state, invocation);
   else if (timer.kind === "start") becomeDue(state, invocation);
+  else if (timer.kind === "deadline" && timer.completionId === 0) cancel(state, invocation, "", "timeout");
+  else if (timer.kind === "deadline") cancelCall(state, invocation, timer.completionId, "timeout");
   else if (timer.kind === "expiry") expireWaiting(state, invocation);
   else startAttempt(state, invocation);
 }

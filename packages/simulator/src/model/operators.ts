@@ -159,6 +159,7 @@ function restart(state: ModelState, record: RecordOf<"restart">) {
     source: { kind: "restart", id: old.id },
     idempotencyKey: undefined,
     inputHash: old.inputHash,
+    queueing: old.queueing.timeoutMs === undefined ? {} : { timeoutMs: old.queueing.timeoutMs },
     seedId: fromCommand === 0 ? (carryOver?.inherited.seedId ?? newId) : old.seedId,
     inherited: carryOver?.inherited,
     startAt: old.attempt === 0 ? old.dueAt : 0,

@@ -19,7 +19,8 @@ import { existing, inputOf, submit } from "./submit.ts";
 
 export function serveInvoke(state: ModelState, from: number, message: MessageOf<"invoke">): void {
   const { requester, id, target, isCancelled = false } = message;
-  if (requester === undefined) throw new Error("The model covers only the remote calls of handlers");
+  if (requester === undefined && message.source.kind !== "failure")
+    throw new Error("The model covers only the remote calls of handlers, and failure handlers");
   const input = inputOf(message.bytes);
   stopUnstarted(state, existing(state, id, target));
   const known = existing(state, id, target);
@@ -35,6 +36,7 @@ export function serveInvoke(state: ModelState, from: number, message: MessageOf<
     });
   state.affected.add(callee.id);
   if (known === undefined) callee.isSent = message.extras?.isSent === true;
+  if (requester === undefined) return;
   const isCall = requester.kind === "call";
   const result = isCall ? ((known && conflictOf(state, known, input.value)) ?? callee.result) : undefined;
   send(state, from, {

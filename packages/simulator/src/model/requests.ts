@@ -9,6 +9,7 @@
 
 import { MessageType, type Result } from "@holdfast/protocol";
 
+import { setCallDeadline } from "./deadlines.ts";
 import { entryOf, openOf } from "./journal.ts";
 import { answer } from "./lifecycle.ts";
 import { requestOf, send } from "./links.ts";
@@ -29,6 +30,7 @@ export function sendRequest(
   if (command.resultId !== undefined) sender.targets.set(command.resultId, message.id);
   forwardStopsOf(state, message.id);
   send(state, to, { ...message, requester });
+  if (command.resultId !== undefined) setCallDeadline(state, sender, command.resultId);
 }
 
 export function applyReply(state: ModelState, { requester, id, alias, result }: MessageOf<"reply">): void {

@@ -135,6 +135,17 @@ function optionsFor(state: ModelState, { deployment, target }: ModelInvocation):
   return [set, handlerOf(service, target.handler) ?? {}, service ?? {}];
 }
 
+/** Returns the manifest of the code that runs the invocation, or that would run it. */
+export function manifestOf(
+  state: ModelState,
+  { deployment, target }: ModelInvocation,
+): HandlerManifest | undefined {
+  const pinned = state.deployments
+    .get(deployment ?? "")
+    ?.manifest.services.find(({ name }) => name === target.service);
+  return handlerOf(pinned ?? serviceOf(state, target.service)?.manifest, target.handler);
+}
+
 export function durationFor(state: ModelState, invocation: ModelInvocation, name: Durations): number {
   const said = optionsFor(state, invocation).map((options) => options[name]);
   return said.find((value) => Number.isFinite(value)) ?? state.settings[name];

@@ -4,51 +4,23 @@
  * a size limit. The corresponding engine tests are `workflow.test.ts` and `locks.test.ts` in `rules/`.
  */
 
-import { isHashOf, type Inheritance, type InvocationSource, type RecordBody } from "@holdfast/engine";
-import {
-  decodeMessage,
-  MessageType,
-  ProtocolError,
-  type InputCommand,
-  type Queueing,
-} from "@holdfast/protocol";
+import { isHashOf, type RecordBody } from "@holdfast/engine";
+import { decodeMessage, MessageType, ProtocolError, type InputCommand } from "@holdfast/protocol";
 
 import type { ObjectAddress } from "../object-name.ts";
 import { becomeDue, debounced } from "./admission.ts";
 import { stopUnstarted } from "./deferred-stops.ts";
-import { seedOf } from "./inheritance.ts";
 import { entryOf } from "./journal.ts";
 import { forgetInvocation, hasBegun } from "./lifecycle.ts";
-import { queueingFor } from "./limit-rules.ts";
-import { latest, Refused, type ModelEntry, type ModelInvocation, type ModelState } from "./model-state.ts";
+import { latest, Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
+import { newInvocation, type Submission } from "./new-invocation.ts";
 import { handlerOf, isStrict, schemaStamp, serviceOf } from "./services.ts";
-import { POSITIONS_PER_MS, type ModelList } from "./stream-state.ts";
 
 type Invoke = Extract<RecordBody, { readonly kind: "invoke" }>;
 type Address = ObjectAddress & { readonly handler: string; readonly limitKey?: string };
 
 /** The format of a scope and of each part of a limit key. */
 const FLOW_PART = /^[\w.-]{1,36}$/;
-
-export type Submission = {
-  readonly id: string;
-  readonly target: Invoke["target"];
-  readonly idempotencyKey: string | undefined;
-  readonly inputHash: number;
-  readonly startAt: number;
-  readonly source: InvocationSource;
-  readonly journal: ModelEntry[];
-  readonly queueing?: Queueing | undefined;
-  readonly seedId?: string;
-  readonly sentBy?: string | undefined;
-  readonly inherited?: Inheritance | undefined;
-  readonly restateVersion?: number;
-  readonly deployment?: string | undefined;
-  readonly eventsAfter?: number;
-  readonly lists?: ReadonlySet<ModelList>;
-  /** Called before the invocation starts. */
-  readonly prepare?: (invocation: ModelInvocation) => void;
-};
 
 /** Validates a call target and returns the kind of its handler. */
 export function resolve(state: ModelState, { service, handler, key, scope, limitKey }: Address) {
@@ -125,43 +97,8 @@ export function invoke(state: ModelState, record: Invoke, input: InputCommand) {
 
 /** Creates an invocation, which starts immediately or at its scheduled time. */
 export function submit(state: ModelState, submission: Submission): ModelInvocation {
-  const { id, target, idempotencyKey, inputHash, source, journal } = submission;
-  const invocation: ModelInvocation = {
-    id,
-    target,
-    source,
-    idempotencyKey,
-    inputHash,
-    seedId: submission.seedId ?? submission.inherited?.seedId ?? seedOf(state, submission),
-    inherited: submission.inherited,
-    dueAt: 0,
-    status: "scheduled",
-    createdAt: state.now,
-    // A restart is an operator action, so the call's queueing options do not apply.
-    queueing: source.kind === "restart" ? {} : queueingFor(state, target, submission.queueing),
-    attempt: 0,
-    deployment: submission.deployment,
-    restateVersion: submission.restateVersion ?? 0,
-    journal,
-    knownEntries: 0,
-    cancel: "none",
-    retryCount: 0,
-    failuresSinceCommand: 0,
-    lostAttempts: 0,
-    isRetriedSoon: false,
-    lastFailure: undefined,
-    awaiting: undefined,
-    targets: new Map(),
-    stepFailures: new Map(),
-    waiters: [],
-    requests: [],
-    streams: [],
-    lists: new Set(submission.lists),
-    eventsAfter: submission.eventsAfter ?? Math.max(state.eventPosition, state.now * POSITIONS_PER_MS - 1),
-    result: undefined,
-    journalUntil: 0,
-    keptUntil: 0,
-  };
+  const { id, target, source } = submission;
+  const invocation = newInvocation(state, submission);
   const freed = source.kind === "restart" ? undefined : withKeyOf(state, id, target);
   if (freed !== undefined) forgetInvocation(state, freed);
   state.invocations.set(id, invocation);

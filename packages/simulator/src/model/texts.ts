@@ -1,6 +1,12 @@
 /** Converts values to strings, for comparison and for describing differences. */
 
-import { messageTypeName, type Message, type NotificationResult } from "@holdfast/protocol";
+import {
+  messageTypeName,
+  FAILURE_HEADER,
+  type Message,
+  type NotificationResult,
+  type FailureHeader,
+} from "@holdfast/protocol";
 
 /** A placeholder for message text whose wording the model does not predict. */
 export const ANY_WORDS = "…";
@@ -11,6 +17,10 @@ const decoder = new TextDecoder();
 export function textOf(value: unknown): string {
   if (value instanceof Uint8Array) return `bytes:${decoder.decode(value)}`;
   if (value instanceof Map || value instanceof Set) return textOf([...value]);
+  if (Array.isArray(value) && value[0] === FAILURE_HEADER) {
+    const header = JSON.parse(String(value[1])) as FailureHeader;
+    return textOf({ ...header, failure: { kind: "failure", failure: header.failure } });
+  }
   if (Array.isArray(value)) return `[${value.map(textOf).join(", ")}]`;
   if (typeof value !== "object" || value === null) return String(value);
   if (isResult(value)) return resultText(value);
@@ -36,6 +46,8 @@ function canonical(value: unknown): string {
 const RESULT_KINDS = new Set(["value", "void", "failure", "invocation-id", "state-keys"]);
 
 function isResult(value: object): value is NotificationResult {
+  // The source of a failure handler has the same kind as a failure.
+  if ("kind" in value && value.kind === "failure") return "failure" in value;
   return "kind" in value && RESULT_KINDS.has(String(value.kind)) && !("id" in value && "detail" in value);
 }
 

@@ -84,7 +84,11 @@ export function viewInvocation(state: ModelState, invocation: ModelInvocation): 
   });
   const timers = [...state.timers.values()].filter(
     (timer) =>
-      timer.id === id && timer.kind !== "sleep" && timer.kind !== "expiry" && timer.kind !== "ending",
+      timer.id === id &&
+      timer.kind !== "sleep" &&
+      timer.kind !== "expiry" &&
+      timer.kind !== "deadline" &&
+      timer.kind !== "ending",
   );
   return fields({
     ...invocationParts({ ...invocation, isLive }),
@@ -242,7 +246,12 @@ function timerView({
   // Include the due time in the name of a "promises" timer. A workflow can have several such timers if its run is removed
   // and its promises are then settled again. A topic has one timer for each event.
   const hasSeveral = kind === "promises" || kind === "event";
-  const which = kind === "sleep" ? ` under ${completionId}` : hasSeveral ? ` due at ${due[0]}` : "";
+  const which =
+    kind === "sleep" || kind === "deadline"
+      ? ` under ${completionId}`
+      : hasSeveral
+        ? ` due at ${due[0]}`
+        : "";
   return [`${kind} timer of ${id}${which}`, fields({ due })];
 }
 

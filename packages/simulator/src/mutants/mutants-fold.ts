@@ -90,7 +90,7 @@ export const foldMutants: readonly Mutant[] = [
     name: "operation-stays-open",
     breaks: "An operation stays open after it has completed.",
     file: JOURNAL,
-    find: "row.open.delete(completionId);\n  notify(",
+    find: "removeOperation(fold, row, completionId);\n  notify(",
     replace: "notify(",
   },
   {

@@ -21,6 +21,7 @@ import { calleeExtras } from "../../rules/callee-extras.ts";
 import { precedesCancel } from "../../rules/cancel-signal.ts";
 import { cancelCall, cancelCallTree } from "../../rules/cancel-tree.ts";
 import { completeInvocation } from "../../rules/completion.ts";
+import { calleeQueueing, setCallDeadline } from "../../rules/deadlines.ts";
 import { findDeadlock } from "../../rules/deadlock.ts";
 import type { Refusal } from "../../rules/fold.ts";
 import { inheritedCallOf } from "../../rules/identity.ts";
@@ -90,9 +91,10 @@ function submitCallee(
   const digest = cachedDigest(callee.parameter);
   if (digest !== undefined) cacheDigest(input, digest);
   const isCompared = callee.idempotencyKey !== undefined && isFifthEdition(fold.tables.settings);
+  const queueing = calleeQueueing(callee);
   const isNamedSend = callee.idempotencyKey !== undefined && callee.type === MessageType.OneWayCall;
   const isJoinableSend = isNamedSend || (callee.type === MessageType.OneWayCall && target.kind === "run");
-  const extras = calleeExtras(fold.tables, row, callee.queueing && { queueing: callee.queueing });
+  const extras = calleeExtras(fold.tables, row, queueing && { queueing });
   const submission: Submission = {
     id,
     target,
@@ -165,6 +167,7 @@ export function callHandler(
     const message = isCancelled ? { ...submitted.message, isCancelled, hasRule } : submitted.message;
     sendRequest(context, submitted.to, { kind: "call", completionId, resultId }, message);
     setCallMode(row, resultId, isCancelled && hasRule ? "cancelled" : mode);
+    setCallDeadline(fold, row, command);
     return undefined;
   }
   const child = submitted.row;
@@ -179,6 +182,7 @@ export function callHandler(
   }
   waitForCallee(context, command.completionId, child);
   setCallMode(row, command.completionId, mode);
+  setCallDeadline(fold, row, command);
   if (submitted.kind === "created") breakDeadlock(context, submitted.row, command.completionId);
   if (isCancelled && mode !== undefined) cancelCall(fold, row, command.completionId, "caller");
   else if (isCancelled) cancelCallTree(fold, child.id, "");

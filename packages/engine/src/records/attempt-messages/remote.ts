@@ -8,6 +8,7 @@ import { MessageType, type CompletionType, type Result } from "@holdfast/protoco
 import { must } from "../../assert.ts";
 import type { InvokeMessage, LookupMessage, ReplyMessage, Requester } from "../../partition-rows.ts";
 import type { Invocation } from "../../rows.ts";
+import { removeOperation } from "../../rules/deadlines.ts";
 import type { Fold } from "../../rules/fold.ts";
 import { notify } from "../../rules/journal.ts";
 import { noteLateReply } from "../../rules/late-replies.ts";
@@ -76,9 +77,9 @@ function isWaiting({ tables }: Fold, { id, request }: Requester, completionId: n
   return tables.invocations.get(id)?.open.get(completionId)?.timer === request;
 }
 
-function takeOperation({ tables }: Fold, id: string, completionId: number): Invocation {
-  const row = tables.invocations.edit(id);
-  row.open.delete(completionId);
+function takeOperation(fold: Fold, id: string, completionId: number): Invocation {
+  const row = fold.tables.invocations.edit(id);
+  removeOperation(fold, row, completionId);
   return row;
 }
 

@@ -1,13 +1,13 @@
 /** Distinguishes cancelled and killed invocations from failed ones. All of them have the result "failure". */
 
-import { endedByRequest, isUnreached, type Invocation, type Tables } from "@holdfast/engine";
+import { endedByRequest, isUnreached, hasTimedOut, type Invocation, type Tables } from "@holdfast/engine";
 import { KILLED, type InvocationSummary, type JournalEntryInfo } from "@holdfast/protocol";
 
 /** The status of a cancellation and of a kill. A cancelled handler that ends with another status has failed on its own. */
 const CONFLICT = 409;
 
 export function endedBy(row: Readonly<Invocation>): Pick<InvocationSummary, "endedBy"> {
-  if (row.result?.kind !== "failure" || row.result.failure.code !== CONFLICT) return {};
+  if (row.result?.kind !== "failure" || row.result.failure.code !== CONFLICT || hasTimedOut(row)) return {};
   // This stored constant is the only record of a kill. An error that a handler throws has metadata, except with Restate's SDKs.
   const { message, metadata = [] } = row.result.failure;
   if (message === KILLED && metadata.length === 0) return { endedBy: "kill" };

@@ -4,6 +4,8 @@ import {
   newestFailure,
   nextRetryOf,
   splitStreamKey,
+  timerDue,
+  hasTimedOut,
   type Invocation,
   type InvocationEvent as EngineEvent,
 } from "@holdfast/engine";
@@ -69,6 +71,7 @@ export function summaryOf(
     modifiedAt: iso(row.modifiedAt),
     ...at("scheduledAt", row.scheduledAt),
     ...at("startedAt", row.startedAt),
+    ...at("deadline", row.extras?.deadline === undefined ? 0 : timerDue(row.extras.deadline)),
     ...at("completedAt", row.completedAt),
     ...(row.deployment === undefined ? {} : { deployment: row.deployment }),
     attempt: row.attempt,
@@ -86,7 +89,7 @@ export function summaryOf(
     ...outcomeOf(row, lengthMax),
     ...endedBy(row),
     journalEntries: row.journalLength,
-    ...(row.cancelledInAttempt > 0 ? { cancelRequested: true } : {}),
+    ...(row.cancelledInAttempt > 0 && !hasTimedOut(row) ? { cancelRequested: true } : {}),
   };
 }
 

@@ -1,5 +1,5 @@
 /** Determines which invocations a bulk restart leaves out. */
-import { ROW_COST, type Invocation, type Tables, type Work } from "@holdfast/engine";
+import { ROW_COST, hasTimedOut, type Invocation, type Tables, type Work } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
 import { failureOf, newestOf, readHistory } from "./history.ts";
@@ -31,7 +31,7 @@ export function* whyCalledOff(
   for (const next of seen) {
     yield ROW_COST;
     const each = tables.invocations.get(next);
-    if (each === undefined) continue;
+    if (each === undefined || hasTimedOut(each)) continue;
     if (wasStopped(each)) {
       const how = failureOf(each)?.message === "killed" ? "killed" : "cancelled";
       return `${next === id ? "it" : `${each.id}, which it called,`} was ${how}`;

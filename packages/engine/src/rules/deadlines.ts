@@ -1,0 +1,72 @@
+/**
+ * The timers of `timeout` options. A handler's or a send's timer belongs to the invocation. A call's timer belongs to the caller,
+ * because callers with different timeouts can share a callee.
+ */
+import {
+  CANCEL_REASON_KEY,
+  KILLED,
+  MessageType,
+  type CallCommand,
+  type OneWayCallCommand,
+  type Queueing,
+  type Result,
+} from "@holdfast/protocol";
+
+import type { Invocation } from "../rows.ts";
+import { timerDue } from "../tables/tables.ts";
+import { setExtras, type Fold } from "./fold.ts";
+import { queueingOf } from "./limit-rules.ts";
+import { clearTimer, setTimer, timeAfter } from "./timers.ts";
+
+/** Sets the invocation's deadline, unless it has an earlier one. */
+export function setDeadline(fold: Fold, row: Invocation, timeoutMs: number | undefined): void {
+  if (timeoutMs === undefined) return;
+  const due = timeAfter(fold, timeoutMs);
+  if (row.extras?.deadline !== undefined && timerDue(row.extras.deadline) <= due) return;
+  clearDeadline(fold, row);
+  setExtras(row, { deadline: setTimer(fold, due, { kind: "deadline", id: row.id, completionId: 0 }) });
+}
+
+export function clearDeadline(fold: Fold, row: Invocation): void {
+  if (row.extras?.deadline === undefined) return;
+  clearTimer(fold, row.extras.deadline);
+  setExtras(row, { deadline: undefined });
+}
+
+/** Sets the deadline of a call, if the call has a timeout and is still open. */
+export function setCallDeadline(fold: Fold, row: Invocation, command: CallCommand): void {
+  const { queueing, completionId } = command;
+  if (queueing?.timeoutMs === undefined) return;
+  const operation = row.open.get(completionId);
+  if (operation === undefined) return;
+  const kind = fold.tables.service(command.service)?.handlers.get(command.handler)?.kind ?? "plain";
+  const debounceMs = queueingOf(fold.tables, { ...command, kind }, queueing)?.debounceMs ?? 0;
+  const due = timeAfter(fold, debounceMs + queueing.timeoutMs);
+  row.open.set(completionId, {
+    ...operation,
+    deadline: setTimer(fold, due, { kind: "deadline", id: row.id, completionId }),
+  });
+}
+
+/** Removes an open operation together with its deadline. */
+export function removeOperation(fold: Fold, row: Invocation, completionId: number): void {
+  const deadline = row.open.get(completionId)?.deadline;
+  if (deadline !== undefined) clearTimer(fold, deadline);
+  row.open.delete(completionId);
+}
+
+/** Returns the options that the callee stores. */
+export function calleeQueueing({ type, queueing }: CallCommand | OneWayCallCommand): Queueing | undefined {
+  if (queueing?.timeoutMs === undefined || type !== MessageType.Call) return queueing;
+  const { timeoutMs: _timeoutMs, ...others } = queueing;
+  return Object.keys(others).length === 0 ? undefined : others;
+}
+
+/** Adds the reason to the cancellation of a Restate SDK handler, which does not receive it. */
+export function withTimeoutReason(row: Readonly<Invocation>, result: Result): Result {
+  if (result.kind !== "failure" || row.extras?.isPastDeadline !== true || row.restateVersion === 0)
+    return result;
+  const { code, message, metadata = [] } = result.failure;
+  if (code !== 409 || message === KILLED || metadata.length > 0) return result;
+  return { kind: "failure", failure: { code, message, metadata: [[CANCEL_REASON_KEY, "timeout"]] } };
+}
