@@ -37,6 +37,7 @@ export type {
   StreamWriter,
   WaitForOptions,
 } from "./stream-types.ts";
+export type { FailedInvocation } from "./definition/failure-options.ts";
 export type { AttemptRetryOptions, ExecutionOptions } from "./definition/options.ts";
 export { raw } from "./definition/raw.ts";
 export type { Verifier, WebhookOptions, WebhookRequest } from "./definition/webhook-options.ts";

@@ -20,11 +20,10 @@ export function isBatch(events: readonly EventHeader[] | undefined): boolean {
 /** Returns the payload, or an array of payloads if the handler takes batches. */
 export function decodeEvents(
   { environment: { codec }, start }: Session,
-  subscription: Subscription | undefined,
+  takesBatches: boolean,
   events: readonly EventHeader[],
   input: Uint8Array,
 ): unknown {
-  const takesBatches = subscription?.batch !== undefined;
   if (isBatch(events) && !takesBatches)
     throw new PauseError("the input is a batch of events, but the handler no longer has the option batch");
   const lengths = events.map(([, , , bytes = 0]) => bytes);

@@ -7,6 +7,7 @@ import {
   reasonText,
   SCHEDULE_DUE_HEADER,
   SCHEDULE_HEADER,
+  FAILURE_HEADER,
   type AnyHandlerRef,
   type Duration,
   type InputCommand,
@@ -157,10 +158,10 @@ export class HandlerContext implements Context {
   }
 
   get headers(): ReadonlyMap<string, string> {
-    // A handler may forward its headers, and a callee that received `EVENTS_HEADER` would decode its input as events.
+    // A handler may forward its headers, and a callee that received one of these would misread its input.
     this.#headers ??= new Map(
       this.#input.headers
-        .filter(([name]) => name !== EVENTS_HEADER)
+        .filter(([name]) => name !== EVENTS_HEADER && name !== FAILURE_HEADER)
         .map(([name, value]) => [name.toLowerCase(), value]),
     );
     return this.#headers;

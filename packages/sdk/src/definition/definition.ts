@@ -20,6 +20,7 @@ import { shown } from "../errors.ts";
 import type { SchemaRecord, StandardSchema } from "../standard-schema.ts";
 import { certainSchemaOf } from "./certain-schema.ts";
 import { subscriptionOf, type BatchOptions, type Subscription } from "./event.ts";
+import { failureManifest } from "./failure-options.ts";
 import type { AnyHandler, AnySharedHandler, HandlerSchedule } from "./handler.ts";
 import { jsonSchemaOf } from "./json-schema.ts";
 import { HANDLER_OPTIONS } from "./option-names.ts";
@@ -237,6 +238,7 @@ function handlerManifest(handler: DefinedHandler, service: Definition): HandlerM
   return {
     ...webhookManifest(handler, service.options),
     ...manifestOptions(handler.options),
+    ...failureManifest(handler, service),
     ...(handler.isRaw ? { isRaw: true } : {}),
     name: handler.name,
     kind: handler.kind,

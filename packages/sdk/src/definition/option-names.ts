@@ -29,6 +29,8 @@ export const SERVICE_OPTIONS: OptionNames<ExecutionOptions> = {
   lazyState: true,
   ingressPrivate: true,
   versioning: true,
+  timeout: true,
+  onFailure: true,
   cancellation: true,
   warnings: true,
   documentation: true,

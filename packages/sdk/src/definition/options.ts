@@ -12,13 +12,14 @@ import {
 import type { RetryOptions } from "../context.ts";
 import { shown, UsageError } from "../errors.ts";
 import { intervalMs, milliseconds } from "./durations.ts";
+import type { FailureOptions } from "./failure-options.ts";
 import { attemptsOf, factorOf, requireRetryOptions } from "./retry.ts";
 
 /**
  * Options for a whole service or a single handler. Handler options override service options, which override the server's
  * settings.
  */
-export interface ExecutionOptions {
+export interface ExecutionOptions extends FailureOptions {
   /** The retry policy for failed attempts. An attempt fails when the handler throws an error that is not a TerminalError. */
   readonly retry?: AttemptRetryOptions;
   /** How long a handler may go without a recorded event before it is asked to suspend. Default "1m". */

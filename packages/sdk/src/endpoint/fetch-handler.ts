@@ -17,6 +17,7 @@ import {
   ProtocolError,
   limitOption,
   warnOfUnknownOptions,
+  ACCEPTS_OPTIONS_HEADER,
   type EndpointManifest,
   type EngineMessage,
   type Servable,
@@ -36,6 +37,7 @@ import { endpointManifest } from "./manifest.ts";
 import { ProgramTable } from "./program-table.ts";
 import { manifestFor, withRelease } from "./release.ts";
 import { isBodyOf, RequestIdentity } from "./request-identity.ts";
+import { rejectOlderServer } from "./required-options.ts";
 import { respond } from "./response-stream.ts";
 import { untrusted } from "./signature-rules.ts";
 
@@ -146,6 +148,8 @@ class FetchEndpoint {
   async #discover(request: Request): Promise<Response> {
     const verdict = await this.#identity?.verify(request);
     if (verdict?.ok === false) return json(401, untrusted(verdict.reason));
+    const rejection = rejectOlderServer(this.#manifest, request.headers.get(ACCEPTS_OPTIONS_HEADER) ?? "");
+    if (rejection !== undefined) return json(426, rejection);
     return json(
       200,
       manifestFor(this.#manifest, request.headers.has(ACCEPTS_RELEASE_HEADER)),

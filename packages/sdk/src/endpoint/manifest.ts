@@ -1,6 +1,7 @@
 import type { EndpointManifest, Interceptor } from "@holdfast/protocol";
 
 import { serviceManifest, type Definition } from "../definition/definition.ts";
+import { checkFailureHandlers } from "../definition/failure-options.ts";
 
 /** The SDK name and version reported in manifests. A test checks that the version matches package.json. */
 export const SDK_NAME = "holdfast-sdk-typescript/0.1.0";
@@ -21,7 +22,7 @@ export function endpointManifest(
     takesPassed: true,
     judges: true,
     ...(interceptors?.[0] === undefined ? {} : { needsTrace: true }),
-    services: definitions.map(serviceManifest),
+    services: checkFailureHandlers(definitions.map(serviceManifest)),
   };
 }
 

@@ -30,6 +30,7 @@ import { hooksOf, type Hooks } from "../replay/interceptors/interceptor-options.
 import { Session, type Program } from "../replay/session.ts";
 import { scopeOf } from "../replay/stored-values.ts";
 import { describeIssues, type StandardIssue, type StandardSchema } from "../standard-schema.ts";
+import { decodeFailedInvocation, failureHeaderOf } from "./failure-input.ts";
 import { OutsideWaits } from "./outside-waits.ts";
 import { reportTags } from "./report-tags.ts";
 import { warnOfRoundedInput } from "./rounded-input.ts";
@@ -49,7 +50,7 @@ export class ProgramTable {
     guardRejections();
     for (const { name, handlers, options: defaults } of definitions) {
       const programs = [...handlers.values()].map(
-        (handler: DefinedHandler) => [handler.name, programOf(handler, defaults)] as const,
+        (handler: DefinedHandler) => [handler.name, programOf(definitions, handler, defaults)] as const,
       );
       this.#programs.set(name, new Map(programs));
       for (const { name: handler, options } of handlers.values())
@@ -109,7 +110,11 @@ function adviceOn(schema: StandardSchema, hasBegun: boolean, isBatched: boolean)
   return hasBegun || traitsOf(schema).isDescribed ? "" : CANNOT_TELL;
 }
 
-function programOf(handler: DefinedHandler, defaults: Definition["options"]): Trial["program"] {
+function programOf(
+  definitions: readonly Definition[],
+  handler: DefinedHandler,
+  defaults: Definition["options"],
+): Trial["program"] {
   return {
     callSites: new CallSites(),
     output: handler.output,
@@ -122,12 +127,15 @@ function programOf(handler: DefinedHandler, defaults: Definition["options"]): Tr
       if (handler.options.verify !== undefined) requireVerified(session, input);
       const { service, handler: name, key } = session.start;
       const place = { kind: "input", service, handler: name, key, ...scopeOf(session.start) } as const;
-      const events = eventsOf(input);
+      const failed = failureHeaderOf(input);
+      const events = failed === undefined ? eventsOf(input) : undefined;
+      const decode = (): unknown =>
+        failed === undefined
+          ? decodeInput(session, handler, input, place)
+          : decodeFailedInvocation(session, definitions, failed, input);
       const schema =
         handler.input ?? (events && handler.subscription && schemaOfEvents(handler.subscription, events));
-      if (schema === undefined)
-        return callHandler(session, handler, input, decodeInput(session, handler, input, place));
-      const decode = (): unknown => decodeInput(session, handler, input, place);
+      if (schema === undefined) return callHandler(session, handler, input, decode());
       const what = `the input of ${service}/${name}`;
       const value = readThroughSchema(session, {
         schema,
@@ -195,7 +203,8 @@ function decodeInput(
 ): unknown {
   const events = eventsOf(input);
   try {
-    if (events !== undefined) return decodeEvents(session, handler.subscription, events, input.value);
+    if (events !== undefined)
+      return decodeEvents(session, handler.subscription?.batch !== undefined, events, input.value);
     if (bypassesCodec(session, handler, input)) return decodeValue(input.value);
     return decodeScheduledInput(handler, input, () => session.environment.codec.decode(input.value, place));
   } catch (cause) {

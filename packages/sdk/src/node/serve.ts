@@ -24,6 +24,7 @@ import {
   TERM_HEADER,
   limitOption,
   warnOfUnknownOptions,
+  ACCEPTS_OPTIONS_HEADER,
   type Duration,
   type EndpointManifest,
   type OptionNames,
@@ -35,6 +36,7 @@ import { endpointManifest } from "../endpoint/manifest.ts";
 import { NativeConnection } from "../endpoint/native-connection.ts";
 import { ProgramTable } from "../endpoint/program-table.ts";
 import { manifestFor, withRelease } from "../endpoint/release.ts";
+import { rejectOlderServer } from "../endpoint/required-options.ts";
 import { untrusted } from "../endpoint/signature-rules.ts";
 import type { ServedEndpoint, ServeOptions } from "../node-options.ts";
 import { systemEnvironment, SESSION_OPTIONS } from "../replay/environment.ts";
@@ -173,7 +175,11 @@ class NodeEndpoint implements ServedEndpoint {
       const verdict = this.#identity?.verify(requestOf(request), signatureOf(request));
       const manifest = manifestFor(this.#manifest, ACCEPTS_RELEASE_HEADER in request.headers);
       if (verdict?.ok === false) sendJson(response, 401, "application/json", untrusted(verdict.reason));
-      else sendJson(response, 200, MANIFEST_MEDIA_TYPE, manifest);
+      else {
+        const rejection = rejectOlderServer(manifest, String(request.headers[ACCEPTS_OPTIONS_HEADER] ?? ""));
+        if (rejection === undefined) sendJson(response, 200, MANIFEST_MEDIA_TYPE, manifest);
+        else sendJson(response, 426, "application/json", rejection);
+      }
     } else if (path === "/health") {
       sendJson(response, this.#isClosing ? 503 : 200, "application/json", {
         status: this.#isClosing ? "closing" : "ok",
