@@ -20,6 +20,8 @@ export function endedByRequest(row: Readonly<Invocation>): boolean {
   const { result, cancelledInAttempt } = row;
   if (result?.kind !== "failure" || hasTimedOut(row)) return false;
   const { code, message } = result.failure;
+  const reason = cancelReasonOf(result.failure);
+  if (reason !== undefined) return reason === "request" || reason === "caller" || reason === "callee";
   // A handler may wrap the cancellation in an error of its own, which has no known code.
   if (cancelledInAttempt > 0 && (code === CONFLICT || /cancel/i.test(message))) return true;
   return code === CONFLICT && (wasDisplaced(result.failure) || PROTOCOL_MESSAGE.test(message));

@@ -450,7 +450,6 @@ test("a payment is not repeated if its callee fails while the restart is being p
       run: async (ctx) => {
         void ctx.call(wallet.pay).catch(() => {});
         for (let i = 0; i < 8; i++) await ctx.run("count", () => i);
-        throw new TerminalError("out of stock");
       },
     });
     await using engine = await createTestEngine({

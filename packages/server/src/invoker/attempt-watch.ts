@@ -1,6 +1,6 @@
 /** Checks the running attempts periodically: enforces their timeouts, and suspends waiting handlers during a shortage. */
 
-import { holdsCancel, isAnyWaitingForSlot, type Tables } from "@holdfast/engine";
+import { holdsCancel, isAnyWaitingForSlot, isWaitingForCallees, type Tables } from "@holdfast/engine";
 import type { BusyMap } from "@holdfast/protocol";
 
 import type { EngineClock } from "../partition/engine-clock.ts";
@@ -42,7 +42,10 @@ export class AttemptWatch {
 
   isExecutingStep({ id }: AttemptSession): boolean {
     const now = this.#options.clock.now();
-    for (const operation of this.#options.tables.invocations.get(id)?.open.values() ?? []) {
+    const row = this.#options.tables.invocations.get(id);
+    // The open steps of a failed handler were abandoned.
+    if (row === undefined || isWaitingForCallees(row)) return false;
+    for (const operation of row.open.values()) {
       if (operation.kind === "run" && operation.nextTryAt <= now) return true;
     }
     return false;

@@ -41,9 +41,13 @@ export function entryJson(row: Entry, form: JsonForm): string | undefined {
   const kind = entryKind(entry.type);
   const json: (value: unknown) => string = form === "whole" ? JSON.stringify : shortJson;
   if (isCommandType(message.type)) {
-    const { name = "" } = message as Command;
+    const { name = "", isCleanup } = message as Command;
     const isNamed = form === "whole" || name !== "";
-    const fields = { ...commandFields(row, message as Command, form), ...(isNamed ? { name } : {}) };
+    const fields = {
+      ...commandFields(row, message as Command, form),
+      ...(isNamed ? { name } : {}),
+      ...(isCleanup && { is_cleanup: true }),
+    };
     return json({ Command: { [kind]: fields } });
   }
   if (message.type === MessageType.Signal) {
@@ -134,6 +138,7 @@ function plainFields(message: Plain, form: JsonForm): Fields {
       : {}),
     ...("awakeableId" in message ? { id: message.awakeableId } : {}),
     ...("target" in message ? targetFields(message.target) : {}),
+    ...("call" in message ? { result_completion_id: message.call || null } : {}),
     ...("invokeAt" in message ? { invoke_time: message.invokeAt } : {}),
     ...(message.type === MessageType.SendSignal
       ? {

@@ -1,7 +1,7 @@
 /** Reads the callees of invocations from their journals, within a budget for one request. */
 
 import type { JournalEntry } from "@holdfast/engine";
-import { MessageType } from "@holdfast/protocol";
+import { cancelReasonOf, MessageType } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { decodeEntry } from "../invocations/journal-view.ts";
@@ -131,7 +131,13 @@ class JournalCalls {
       this.#resultIds.set(message.invocationIdCompletionId, message.completionId);
     } else if (message?.type === MessageType.CallCompletion) {
       const callee = this.#byResultId.get(message.completionId);
-      if (callee !== undefined && message.result.kind === "failure") callee.priority = PRIORITY.failed;
+      // A callee that ended with its caller must not displace the one that caused the failure.
+      if (
+        callee !== undefined &&
+        message.result.kind === "failure" &&
+        cancelReasonOf(message.result.failure) !== "caller"
+      )
+        callee.priority = PRIORITY.failed;
     } else if (message?.type === MessageType.CallInvocationIdCompletion) {
       const { result, completionId: order } = message;
       if (result.kind !== "invocation-id" || this.byId.has(result.id)) return;

@@ -139,6 +139,8 @@ export class JournalView {
   #showCommand(view: Entry, message: Command): void {
     Object.assign(view, describe(message));
     if (message.name !== undefined) view.name = message.name;
+    if (message.isCleanup === true)
+      view.detail = view.detail === undefined ? "cleanup" : `${view.detail} (cleanup)`;
     if (message.callSite !== undefined) view.callSite = listed(message.callSite);
     if (message.inputHash !== undefined) view.inputHash = message.inputHash;
     for (const id of completionIdsOf(message)) this.#waiting.set(id, view);

@@ -56,13 +56,16 @@ const CANCELLED = 409;
  * UnsafeRestart.
  */
 export function* causeOf(history: History, work: readonly Step[], takesAll: boolean): Work<Cause> {
-  const { row, steps, isEndedByHandler, cancels, cancelled } = history;
+  const { row, steps, isEndedByHandler, ending, cancels, cancelled } = history;
   const [cancelledAt = Infinity] = cancels;
   const effects = work.filter(hasEffect);
   const deeds = yield* filter(effects, 3, (step) => !onlyTells(step));
   const lastDeedAt = deeds.at(-1)?.issuedAt ?? 0;
   const isStopped =
-    !isEndedByHandler && work.length === steps.length && (cancels.length === 0 || lastDeedAt > cancelledAt);
+    !isEndedByHandler &&
+    ending === undefined &&
+    work.length === steps.length &&
+    (cancels.length === 0 || lastDeedAt > cancelledAt);
   if (isStopped)
     return {
       kind: "stopped",
@@ -75,7 +78,14 @@ export function* causeOf(history: History, work: readonly Step[], takesAll: bool
     if (next !== undefined && !takesAll)
       throw new UnsafeRestart(`after ${what}, the handler continued with ${nameOf(next)}`, true);
   };
-  const failures = effects.filter(({ failure }) => failure !== undefined && failure.message !== TICKET_USED);
+  // Neither a race loser nor anything that failed after the handler did can be the cause.
+  const failures = effects.filter(
+    ({ failure, lostAt, index }) =>
+      failure !== undefined &&
+      failure.message !== TICKET_USED &&
+      lostAt === undefined &&
+      index < (ending?.index ?? Infinity),
+  );
   const failedLater =
     failureOf(row)?.code !== CANCELLED &&
     failures.some(({ issuedAt, doneAt }) => issuedAt > cancelledAt && doneAt > lastDeedAt);
@@ -101,6 +111,9 @@ export function* causeOf(history: History, work: readonly Step[], takesAll: bool
   if (first === undefined) {
     const last = unwanted.at(-1);
     if (last !== undefined) requireLast(last.doneAt, `${nameOf(last)} failed`);
+    const cleanup = deeds.find(({ index }) => index > (ending?.index ?? Infinity));
+    if (cleanup !== undefined && !takesAll)
+      throw new UnsafeRestart(`after the handler failed, it cleaned up with ${nameOf(cleanup)}`, true);
     return {
       kind: "threw",
       failed,

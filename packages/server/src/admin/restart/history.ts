@@ -3,6 +3,7 @@ import {
   isAbortedRestart,
   keptKeysOf,
   restartOf,
+  ROW_COST,
   type Invocation,
   type JournalEntry,
   type Tables,
@@ -10,20 +11,23 @@ import {
 } from "@holdfast/engine";
 import {
   CANCEL_SIGNAL,
+  cancelReasonOf,
   completionIdsOf,
   decodeJournalMessage,
   isCommandType,
   MessageType,
   StepKeys,
+  type CancelReason,
   type Command,
   type Failure,
 } from "@holdfast/protocol";
 
-import { readJournal } from "./pausing.ts";
+import { passOver, readJournal } from "./pausing.ts";
 
 /** The parts of a failure that planning needs. A plan can hold thousands of failures, so it does not keep their stack traces. */
 type StepFailure = {
   readonly message: string;
+  readonly cancelReason?: CancelReason;
   /** True if the SDK recorded that the step may have taken effect, for example after a timeout. */
   readonly mayHaveHappened: boolean;
   /** True if the SDK recorded that the step threw a TerminalError without having been retried. */
@@ -42,6 +46,10 @@ export type Step = {
   /** The position of the result, or Infinity if there is none. */
   doneAt: number;
   failure: StepFailure | undefined;
+  /** The position of a call's failure that only followed from the caller's failure. The call counts as having no result. */
+  stoppedAt?: number;
+  /** Set if the command was cancelled because it lost a race: the position of the entry that records this. */
+  lostAt?: number;
   /** The value that a state read returned. */
   value: Uint8Array | undefined;
   callee: string | undefined;
@@ -61,6 +69,8 @@ export type History = {
   readonly steps: readonly Step[];
   /** False if the invocation was killed, or its retries were exhausted. */
   readonly isEndedByHandler: boolean;
+  /** The command with which the failed handler first cancelled its pending calls. */
+  readonly ending: Step | undefined;
   readonly cancels: readonly number[];
   /** The positions of the signals and awakeable results that other parties sent. */
   readonly signals: readonly number[];
@@ -130,14 +140,48 @@ export function* readHistory(tables: Tables, current: Readonly<Invocation>): Wor
   }
   const isEndedByHandler = steps.at(-1)?.command.type === MessageType.Output;
   if (isEndedByHandler) steps.pop();
-  return { row, journal, steps, isEndedByHandler, cancels, signals, counts, cancelled };
+  const ending = steps.find(endsCalls);
+  const history = { row, journal, steps, isEndedByHandler, ending, cancels, signals, counts, cancelled };
+  yield* markStopped(tables, history, waiting);
+  return history;
+}
+
+export function endsCalls({ command }: Step): boolean {
+  return (
+    command.type === MessageType.EndCalls || (command.type === MessageType.CancelCalls && command.call === 0)
+  );
+}
+
+/** Sets `lostAt` and `stoppedAt`. `byId` has the commands by their completion ids. */
+function* markStopped(tables: Tables, history: History, byId: ReadonlyMap<number, Step>): Work<void> {
+  const { steps, ending, cancels, isEndedByHandler } = history;
+  for (const step of steps) {
+    const { command, failure, at, doneAt } = step;
+    if (command.type === MessageType.Run && failure?.cancelReason === "race") step.lostAt = doneAt;
+    const loser = command.type === MessageType.CancelCalls ? byId.get(command.call) : undefined;
+    if (loser !== undefined && (loser.failure !== undefined || loser.doneAt === Infinity)) loser.lostAt = at;
+  }
+  yield passOver(steps);
+  for (const step of steps) {
+    const { command, failure, callee = "", doneAt, lostAt } = step;
+    if (command.type !== MessageType.Call || failure === undefined || lostAt !== undefined) continue;
+    let isStopped = ending !== undefined && doneAt > ending.at;
+    // If the engine failed the invocation, no command records that its calls were cancelled.
+    if (command.cancellation !== undefined && !isStopped && !isEndedByHandler && cancels.length === 0) {
+      isStopped = (failure.cancelReason ?? tables.invocations.get(callee)?.extras?.cancelReason) === "caller";
+      yield ROW_COST;
+    }
+    if (isStopped) [step.stoppedAt, step.doneAt, step.failure] = [doneAt, Infinity, undefined];
+  }
 }
 
 export function stepFailureOf(failure: Failure): StepFailure {
   const metadata = new Map(failure.metadata);
+  const cancelReason = cancelReasonOf(failure);
   const name = metadata.get("holdfast.name");
   return {
     message: failure.message,
+    ...(cancelReason && { cancelReason }),
     mayHaveHappened: metadata.has("holdfast.may-have-happened"),
     isImmediate: name !== undefined && name !== "StepExhausted" && !metadata.has("holdfast.retried"),
   };
@@ -160,6 +204,8 @@ const HARMLESS: ReadonlySet<number> = new Set([
   MessageType.ReadList,
   MessageType.WriteStream,
   MessageType.RequestEvent,
+  MessageType.CancelCalls,
+  MessageType.EndCalls,
 ]);
 
 /** `ctx.date.now()` is a step with this name. */

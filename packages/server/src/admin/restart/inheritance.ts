@@ -55,7 +55,7 @@ const INHERITED_MAX = 10_000;
 /** The maximum depth to which a chain of failed calls is followed. */
 export const DEPTH_MAX = 100;
 
-const NOTHING: Inheritance = { keys: { bases: [], steps: [] }, calls: [] };
+export const NOTHING: Inheritance = { keys: { bases: [], steps: [] }, calls: [] };
 
 /** The point at which the restart begins. `before` is the index of the first command that it does not keep. */
 type Cut = {
@@ -93,7 +93,10 @@ export function* inheritanceOf(tables: Tables, diagnosis: Diagnosis, cut: Cut): 
   refuseMixedUp(cut, work, (step) => !isNew(step));
   yield* refuseRenamed(tables, cut.edit, repeated, (step) => failed.has(step));
   const calls = yield* callsOf(tables, repeated, isOrdered, function* (step, callee) {
-    const isOpen = failed.has(step) || (step.command.type === MessageType.Call && step.doneAt === Infinity);
+    const isOpen =
+      failed.has(step) ||
+      step.lostAt !== undefined ||
+      (step.command.type === MessageType.Call && step.doneAt === Infinity);
     if (!isOpen || failureOf(callee) === undefined)
       return { callee: callee.id, inherited: yield* sameWorkAs(tables, step, callee, cut) };
     refuseRemovedRestart(tables, callee);

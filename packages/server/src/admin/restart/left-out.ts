@@ -32,6 +32,8 @@ export function* whyCalledOff(
     yield ROW_COST;
     const each = tables.invocations.get(next);
     if (each === undefined || hasTimedOut(each)) continue;
+    // The caller's own outcome decides for a callee that ended with it.
+    if (next !== id && each.extras?.cancelReason === "caller") continue;
     if (wasStopped(each)) {
       const how = failureOf(each)?.message === "killed" ? "killed" : "cancelled";
       return `${next === id ? "it" : `${each.id}, which it called,`} was ${how}`;

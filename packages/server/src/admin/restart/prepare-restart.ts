@@ -11,7 +11,7 @@ import { checkLargeNumbers } from "../large-numbers.ts";
 import { failureOf, newestOf, originalOf, readHistory, UnsafeRestart } from "./history.ts";
 import { InputEdit } from "./input-edit.ts";
 import { requireRestartable, restartFrom, type How, type Planner } from "./restart-records.ts";
-import { TreePlanner, withoutCallees, type RestartTree } from "./restart-tree.ts";
+import { TreePlanner, type RestartTree } from "./restart-tree.ts";
 
 const ALL_FAILED =
   "If that work neither compensated for a failure nor reversed an earlier step, use --from all-failed. If it reversed all earlier steps, restart without --from";
@@ -34,7 +34,13 @@ export function* prepareRestart(
   const row = typeof request.fromCommand === "string" ? toContinue(engine, given, request) : given;
   requireRestartable(tables, row, deployment);
   const edit = InputEdit.of(tables, row, request, deployment);
-  return { ...(yield* restartOf(engine, row, request, { deployment, edit })), changes: edit?.changes };
+  try {
+    return { ...(yield* restartOf(engine, row, request, { deployment, edit })), changes: edit?.changes };
+  } catch (error) {
+    if (!(error instanceof UnsafeRestart)) throw error;
+    const reason = error.isForPerson ? `${error.message}. ${ALL_FAILED}` : error.message;
+    throw new HoldfastError("restart-unsafe", { invocationId: row.id, reason });
+  }
 }
 
 function* restartOf(
@@ -43,6 +49,7 @@ function* restartOf(
   { fromCommand = 0, result }: ActionRequest,
   how: How,
 ): Work<RestartTree> {
+  const planner = new TreePlanner(engine, fromCommand === "all-failed");
   if (result !== undefined) {
     const { json, oversized } = encodedValueOf(result.value);
     const edited = { kind: "value", value: json } as const;
@@ -52,26 +59,19 @@ function* restartOf(
       const replaced = steps.find(({ index }) => index === command)?.value;
       checkLargeNumbers(engine.tables, row.target.service, oversized, [replaced]);
     }
-    return withoutCallees(
-      engine.tables,
+    return yield* planner.planCallees(
       yield* restartFrom(engine, row, { ...how, fromCommand: command, result: edited }),
     );
   }
   if (typeof fromCommand === "number")
-    return withoutCallees(engine.tables, yield* restartFrom(engine, row, { ...how, fromCommand }));
+    return yield* planner.planCallees(yield* restartFrom(engine, row, { ...how, fromCommand }));
   if (failureOf(row) === undefined)
     throw new HoldfastError("restart-point-invalid", {
       invocationId: row.id,
       from: "its failed step",
       reason: "it did not fail",
     });
-  try {
-    return yield* new TreePlanner(engine, fromCommand === "all-failed").plan(row, how);
-  } catch (error) {
-    if (!(error instanceof UnsafeRestart)) throw error;
-    const reason = error.isForPerson ? `${error.message}. ${ALL_FAILED}` : error.message;
-    throw new HoldfastError("restart-unsafe", { invocationId: row.id, reason });
-  }
+  return yield* planner.plan(row, how);
 }
 
 function* commandNamed({ tables }: Planner, row: Readonly<Invocation>, name: string): Work<number> {

@@ -88,20 +88,10 @@ export function* restartPointOf(
   yield passOver(work);
   const results = [...again].map(({ doneAt }) => doneAt).filter((at) => at < Infinity);
   const horizon = results.reduce((least, at) => Math.min(least, at), cause.since);
-  const reached = work.find(({ issuedAt }) => issuedAt > horizon)?.index ?? work.length;
+  const reached =
+    work.find((step) => step.issuedAt > horizon || step === history.ending)?.index ?? work.length;
   const kept = work.slice(0, reached);
-  const calls = new Set<Step>();
-  const isLocked = state.isLocked && !sharesLock;
-  let lost: Step | undefined;
-  for (const step of kept) {
-    const isAgain = again.has(step);
-    if (step.doneAt < Infinity && !isAgain) continue;
-    yield ROW_COST;
-    const callee = step.callee === undefined ? undefined : tables.invocations.get(step.callee);
-    const hasFailed = hasFailedCallee(history, step, callee, isAgain);
-    if (hasFailed) calls.add(step);
-    if (isLost(tables, step, callee, { isAgain, hasFailed, isLocked })) lost ??= step;
-  }
+  const { calls, lost } = yield* checkOpen(tables, history, kept, again, state.isLocked && !sharesLock);
   const limits = [
     {
       step: kept.find((step) => takenBack.has(step) && step.command.type !== MessageType.Run),
@@ -132,6 +122,9 @@ export function* restartPointOf(
     before = step.index;
     limit = step === first ? "" : `, and ${nameOf(step)} ${why}`;
   }
+  const loser = firstUndecidedLoser(work, before, horizon);
+  if (loser !== undefined)
+    [before, limit] = [loser.index, `, and ${nameOf(loser)} is part of a race that runs again`];
   state.requireRepeatable(repeatedFrom(diagnosis, before));
   refuseSecondEmit(tables, history, repeatedFrom(diagnosis, before));
   refuseStaleEvent(work, takenBack);
@@ -140,10 +133,44 @@ export function* restartPointOf(
   const cancels = cause.kind === "cancelled" ? history.cancels : [];
   return {
     before,
-    dropped: [...results, ...stale, ...cancels],
+    dropped: [...results, ...stale, ...cancels, ...kept.flatMap(({ stoppedAt }) => stoppedAt ?? [])],
     calls: [...calls].filter(({ index }) => index < before),
     reason: reason + limit,
   };
+}
+
+/** Among the kept commands that need a result, finds the calls whose callees failed, and the first command that is lost. */
+function* checkOpen(
+  tables: Tables,
+  history: History,
+  kept: readonly Step[],
+  again: ReadonlySet<Step>,
+  isLocked: boolean,
+): Work<{ readonly calls: ReadonlySet<Step>; readonly lost: Step | undefined }> {
+  const calls = new Set<Step>();
+  let lost: Step | undefined;
+  for (const step of kept) {
+    const isAgain = again.has(step);
+    if (step.doneAt < Infinity && !isAgain) continue;
+    yield ROW_COST;
+    const callee = step.callee === undefined ? undefined : tables.invocations.get(step.callee);
+    const hasFailed = hasFailedCallee(history, step, callee, isAgain);
+    if (hasFailed) calls.add(step);
+    if (isLost(tables, step, callee, { isAgain, hasFailed, isLocked })) lost ??= step;
+  }
+  return { calls, lost };
+}
+
+/**
+ * Returns the first cancelled loser whose race a restart decides again, if it keeps the commands before the index `before` and
+ * the results before the position `horizon`. The restart must not keep that loser, because its failure would win the race.
+ */
+function firstUndecidedLoser(work: readonly Step[], before: number, horizon: number): Step | undefined {
+  let first: Step | undefined;
+  let end = Math.min(horizon, work[before]?.at ?? Infinity);
+  for (const step of work.slice(0, before).reverse())
+    if (step.lostAt !== undefined && step.lostAt >= end) [first, end] = [step, Math.min(end, step.at)];
+  return first;
 }
 
 /**
@@ -183,7 +210,12 @@ function judgedStep({ history: { signals }, cause, work }: Diagnosis): Step | un
   const last = work.findLast(hasEffect);
   if (cause.kind !== "threw" || last?.command.type !== MessageType.Run || !hasSucceeded(last))
     return undefined;
-  if (transactionsIn(work).has(last) || work.slice(last.index).some(appends)) return undefined;
+  if (
+    last.command.isCleanup === true ||
+    transactionsIn(work).has(last) ||
+    work.slice(last.index).some(appends)
+  )
+    return undefined;
   const isAlone = work.every(
     (step) => step === last || !("completionId" in step.command) || step.doneAt < last.issuedAt,
   );
@@ -199,22 +231,23 @@ function hasFailedCallee(
 ): boolean {
   const { command, callee = "", doneAt, failure } = step;
   const ended = row === undefined ? undefined : failureOf(row);
-  if (command.type !== MessageType.Call || ended === undefined) return false;
+  if (command.type !== MessageType.Call || ended === undefined || step.lostAt !== undefined) return false;
   if (doneAt === Infinity) return !cancelled.has(callee) || isAgain || row?.cancelledInAttempt === 0;
-  return ended.message === failure?.message;
+  return ended.message === failure?.message || failure?.cancelReason === "caller";
 }
 
 /** Returns true if a command that needs a new result can get one only by being reissued. `row` is its callee. */
 function isLost(
   tables: Tables,
-  { index, command, callee }: Step,
+  { index, command, callee, failure }: Step,
   row: Readonly<Invocation> | undefined,
   { isAgain, hasFailed, isLocked }: Readonly<Record<"isAgain" | "hasFailed" | "isLocked", boolean>>,
 ): boolean {
   if (command.type !== MessageType.Call)
     return !canWaitAgain(tables, { index, command, callee, completionId: 0 });
   if (row === undefined) return true;
-  if (!hasFailed) return isAgain;
+  // The callee of a cancelled call may have continued. The restart then waits for it again.
+  if (!hasFailed) return isAgain && failure?.cancelReason !== "caller";
   const isDeadlock = failureOf(row)?.metadata?.some(([, value]) => value === "deadlock") === true;
   // If the callee were restarted now, it would run while its caller is still waiting for the object's lock.
   const isNamed = row.idempotencyKey !== undefined || row.target.kind === "run";

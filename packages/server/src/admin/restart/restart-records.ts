@@ -25,11 +25,19 @@ import {
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
-import { hasEffect, readHistory, UnsafeRestart, wasRefused, type History, type Step } from "./history.ts";
-import { inheritanceOf, unknownOutcomesOf } from "./inheritance.ts";
+import {
+  failureOf,
+  hasEffect,
+  readHistory,
+  UnsafeRestart,
+  wasRefused,
+  type History,
+  type Step,
+} from "./history.ts";
+import { inheritanceOf, NOTHING, unknownOutcomesOf } from "./inheritance.ts";
 import type { InputEdit } from "./input-edit.ts";
 import { appends } from "./list-check.ts";
-import { find, passOver } from "./pausing.ts";
+import { filter, find, passOver } from "./pausing.ts";
 import {
   diagnose,
   firstWithId,
@@ -175,8 +183,21 @@ export function* restartFrom(
   } catch (error) {
     throw error instanceof UnsafeRestart ? refusal(error.message) : error;
   }
-  const carried = inherited === undefined ? {} : { carryOver: { dropped: [], callees: [], inherited } };
-  return yield* checked(tables, history, { ...record, ...carried });
+  // The calls that ended with the failed handler are repeated, unless the restart also keeps that failure.
+  const stopped = kept.filter(
+    ({ stoppedAt, index }) =>
+      stoppedAt !== undefined &&
+      fromCommand < (history.ending?.index ?? Infinity) &&
+      (result === undefined || index < fromCommand),
+  );
+  if (inherited === undefined && stopped.length === 0) return yield* checked(tables, history, record);
+  const dropped = stopped.flatMap(({ stoppedAt }) => stoppedAt ?? []);
+  const carryOver = { dropped, callees: [], inherited: inherited ?? NOTHING };
+  const calls = yield* filter(stopped, ROW_COST, ({ callee = "" }) => {
+    const called = tables.invocations.get(callee);
+    return called !== undefined && failureOf(called) !== undefined;
+  });
+  return { ...(yield* checked(tables, history, { ...record, carryOver })), calls };
 }
 
 /**

@@ -45,7 +45,7 @@ function exceedsSlice({ settings }: Tables, size: number): boolean {
   return size > ENTRIES_PER_UNIT * settings.sliceSize;
 }
 
-export function withoutCallees(tables: Tables, root: Restart): RestartTree {
+function withoutCallees(tables: Tables, root: Restart): RestartTree {
   return {
     root,
     callees: [],
@@ -73,8 +73,12 @@ export class TreePlanner {
 
   /** `row` must have failed, and must still have its journal. Throws UnsafeRestart, or the state machine's rejection. */
   *plan(row: Readonly<Invocation>, how: How): Work<RestartTree> {
-    this.#size = sizeOf(row);
-    const own = yield* this.#planOne(row, how, 0);
+    return yield* this.planCallees(yield* this.#planOne(row, how, 0));
+  }
+
+  /** Adds the failed callees to a restart. Throws like `plan`. */
+  *planCallees(own: Restart): Work<RestartTree> {
+    this.#size = sizeOf(own.row);
     if (own.calls.length === 0) return withoutCallees(this.#engine.tables, own);
     const root = yield* this.#withCallees(own, 0);
     return {

@@ -4,7 +4,7 @@
  */
 import { isUndoName, MessageType, UNDO_PREFIX, type RunCommand } from "@holdfast/protocol";
 
-import { hasSucceeded, wasRefused, type Step } from "./history.ts";
+import { endsCalls, hasSucceeded, wasRefused, type Step } from "./history.ts";
 
 /** Given the name of an undo step, returns the name of the step that it undoes. */
 export function undoneBy(name = ""): string | undefined {
@@ -29,10 +29,10 @@ type RunStep = Step & { readonly command: RunCommand };
 /** Maps an undo step to the step that it reverses. An undo step that reverses no step has no entry. */
 type Matches = Map<RunStep, RunStep | "ambiguous">;
 
-/** Splits off the trailing undo steps, which are named "undo NAME". */
+/** Splits off the trailing undo steps, which are named "undo NAME", and the commands among them that end calls. */
 export function withoutUndo(steps: readonly Step[]): Undone {
   const isUndo = (step: Step): boolean => isRun(step) && undoneBy(step.command.name) !== undefined;
-  const work = steps.slice(0, steps.findLastIndex((step) => !isUndo(step)) + 1);
+  const work = steps.slice(0, steps.findLastIndex((step) => !isUndo(step) && !endsCalls(step)) + 1);
   const undos = steps.slice(work.length).filter(isRun);
   const [undone, undoFailed] = [new Set<Step>(), new Set<Step>()];
   let unsure: Step | undefined;
