@@ -4,6 +4,7 @@
  */
 import type { BatchRule } from "@holdfast/protocol";
 
+import type { CancelKey, Origin } from "./cancel-key.ts";
 import type { Target } from "./rows.ts";
 
 /** Identifies a topic. `key` is "" if the event has none. */
@@ -13,6 +14,18 @@ export type NewEvent = TopicName & {
   /** Events with the same name, scope and ID are duplicates. */
   readonly id?: string | undefined;
   readonly value: Uint8Array;
+  readonly origin?: Origin | undefined;
+};
+
+/** The sender of a call or an event. Until it receives a cancellation, successors with its key and scope inherit its cutoffs. */
+export type Predecessor = CancelKey & { readonly scope?: string; readonly hasReceivedCancel: boolean };
+
+/** See `tables/cancel-lists.ts`. */
+export type CancelLinkRow = {
+  previous: string;
+  next: string;
+  /** In the head: the invocation that a sweep visits next, and whether a later event needs another pass. */
+  sweep?: { next: string; repeats: boolean };
 };
 
 /** A subscribed handler, and the ID for its invocation. The proposer chooses the ID. */
@@ -23,6 +36,7 @@ export type EventRow = {
   /** The sender's ID, or one that is derived from the position. */
   readonly id: string;
   readonly value: Uint8Array;
+  readonly origin?: Origin;
 };
 
 export type TopicRow = {
@@ -52,7 +66,12 @@ export type EventWaiterRow = {
 };
 
 /** A recipient as it was resolved when the event was accepted. */
-export type Start = { readonly id: string; readonly target: Target; readonly batch?: BatchRule };
+export type Start = {
+  readonly id: string;
+  readonly target: Target;
+  readonly batch?: BatchRule;
+  readonly predecessor?: Predecessor;
+};
 
 /** An accepted event whose subscribers have not all been started. */
 export type PendingEventRow = EventRow & {
@@ -70,7 +89,7 @@ export type BatchRow = {
   readonly target: Target;
   readonly timer: string;
   bytes: number;
-  readonly events: BatchedEvent[];
+  events: BatchedEvent[];
 };
 
 /** The counters of all events: one row. */
@@ -88,6 +107,8 @@ export type EventLogRow = {
   sharedAfter?: number;
   /** True while the coordinator has asked the other partitions to reject new events. */
   isBusy?: boolean;
+  /** The number of unfinished sweeps (see `rules/cancel-on.ts`). Absent until an invocation has a cancel key. */
+  cancelSweeps?: number;
 };
 
 type EventFields = { readonly event: Omit<NewEvent, "value">; readonly bytes: Uint8Array };

@@ -44,6 +44,7 @@ export {
   type FailureSeen,
 } from "./rules/failures.ts";
 export { runOf } from "./rules/promises.ts";
+export { isKeyFree } from "./rules/submit.ts";
 export { hasBegun } from "./rules/unclaimed-promises.ts";
 export type { FoldWatcher } from "./rules/fold.ts";
 export { occupiesAwaitedSlot, type SearchBudget } from "./rules/deadlock.ts";
@@ -158,7 +159,8 @@ export type {
 } from "./schedule-rows.ts";
 export { hasTags, splitTag, tagOf, type Tags, type TagValues } from "@holdfast/protocol";
 export { budgetOf } from "./rules/slices.ts";
-export type { NewEvent, Recipient } from "./event-rows.ts";
+export type { CancelKey, Cutoff } from "./cancel-key.ts";
+export type { Predecessor, NewEvent, Recipient } from "./event-rows.ts";
 export type { StreamWrittenEffect } from "./effect.ts";
 export type { EmitEventRecord } from "./record.ts";
 export { listsOf, replayBytes, withListItems } from "./rules/lists.ts";

@@ -24,6 +24,7 @@ import type {
 } from "@holdfast/protocol";
 
 import type { BacklogPosition } from "./backlog-rows.ts";
+import type { CancelKey } from "./cancel-key.ts";
 import type { WrittenStream } from "./sequence-rows.ts";
 
 export type Target = {
@@ -226,6 +227,10 @@ export type InvocationExtras = CallExtras & {
   readonly eventsAfter?: number;
   /** With several partitions, the invocation also sees all events after this position. See `withEventsSeen`. */
   readonly eventsSeen?: number;
+  /** Set if the handler had `cancelOn` when the invocation was accepted, and the invocation has a key. */
+  readonly cancelKey?: CancelKey;
+  /** Set if a newer call replaced this one on acceptance. It keeps its idempotency key, so a duplicate replaces nothing. */
+  readonly isReplaced?: true;
   /** With several partitions, the ingress principal who started the chain of calls. */
   readonly principal?: string;
   /** The other IDs under which remote callers can stop the invocation. See `addAlias`. */
@@ -447,6 +452,8 @@ export type GroupRow = {
   /** The active call of a `singleton` group, and the call that starts when the active call completes. */
   active: string;
   next: string;
+  /** The call that itself set `singleton: "replace"`, and is waiting for its delay to end. */
+  delayed?: string;
 };
 
 type Described = RuleLimits & { readonly description: string; readonly disabled: boolean };
@@ -501,6 +508,7 @@ export const SLICE_KINDS = [
   "permit-report",
   "permit-grants",
   "ending",
+  "event-cancels",
 ] as const;
 export type SliceKind = (typeof SLICE_KINDS)[number];
 

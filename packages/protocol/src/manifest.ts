@@ -120,6 +120,8 @@ export type HandlerManifest = HandlerOptions & {
   readonly timeoutMs?: number;
   /** The handler that the engine starts when an invocation fails. It is copied like `timeoutMs`. */
   readonly onFailure?: FailureTarget;
+  /** The names of the events that cancel the handler's invocations with the same key. */
+  readonly cancelOn?: readonly string[];
   readonly inputRule?: InputRule;
   readonly outputRule?: OutputRule;
   /**

@@ -56,6 +56,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["permit-rows.ts", "The rows and messages of limits that span partitions"],
     ["event-rows.ts", "The rows of events, their waiters and their batches"],
     ["rows.ts", "The stored rows"],
+    ["cancel-key.ts", "The key and the events that cancel an invocation"],
     ["page-row.ts", "A page of a stream or list"],
     ["sequence-rows.ts", "The rows of streams and lists"],
     ["schedule-rows.ts", "The rows and record payloads of schedules"],

@@ -1,5 +1,6 @@
 /** Checks that every accepted event will reach its waiters and subscribers, and will be removed when its retention ends. */
 import type { EventWaiterRow, TopicRow } from "../event-rows.ts";
+import { CANCEL_LINKS, cancelLinkKey, cancelTopicsOf, splitCancelLinkKey } from "../tables/cancel-lists.ts";
 import { eventIdKey, eventKey, pendingEventKey, splitTopicKey } from "../tables/event-tables.ts";
 import type { Tables } from "../tables/tables.ts";
 import { rowsIn } from "./prefix-rows.ts";
@@ -34,6 +35,25 @@ export function checkEvents(tables: Tables, timers: SliceTimers, report: Report)
   report(LOG, mismatch("events", count(rowsIn(events.events, "events")), found.events));
   report(LOG, mismatch("event IDs", count(rowsIn(events.ids, "event-ids")), found.ids));
   checkStarts(tables, timers, report);
+  checkCancelLists(tables, timers, report);
+}
+
+function checkCancelLists({ events, invocations }: Tables, timers: SliceTimers, report: Report): void {
+  let sweeps = 0;
+  for (const [key, { next, sweep }] of rowsIn(events.cancelLinks, CANCEL_LINKS)) {
+    const { topic, id } = splitCancelLinkKey(key);
+    if (events.cancelLinks.get(cancelLinkKey(topic, next))?.previous !== id)
+      report(key, "is not linked to the next entry of its list");
+    if (id !== "") {
+      const row = invocations.get(id);
+      if (row === undefined || row.status === "completed" || !cancelTopicsOf(row).includes(topic))
+        report(key, "belongs to no in-flight invocation with that key");
+    } else if (sweep !== undefined) {
+      sweeps += 1;
+      report(key, timers.claim("event-cancels", topic, 1));
+    } else if (next === "") report(key, "is empty, so it would never be removed");
+  }
+  report(LOG, mismatch("cancellation sweeps", sweeps, events.log.cancelSweeps ?? 0));
 }
 
 function checkTopic(

@@ -1,7 +1,7 @@
 /** Counts the timers of streams, lists and events, so that each row can be compared with the timers that it needs. */
 import type { TimerRow } from "../rows.ts";
 
-const KINDS = ["stream", "list", "event", "event-waiters", "event-starts", "batch"] as const;
+const KINDS = ["stream", "list", "event", "event-waiters", "event-starts", "event-cancels", "batch"] as const;
 
 export class SliceTimers {
   readonly #counts = new Map<string, number>();

@@ -2,6 +2,7 @@
 import type {
   BatchedEvent,
   BatchRow,
+  CancelLinkRow,
   EventRow,
   NewEvent,
   PendingEventRow,
@@ -20,7 +21,19 @@ export function jsonCodec<Row>(what: string): RowCodec<Row> {
   );
 }
 
-export const EVENT_CODEC: RowCodec<EventRow> = rowCodec("An event", writeEvent, readEvent);
+export const EVENT_CODEC: RowCodec<EventRow> = rowCodec<EventRow>(
+  "An event",
+  (writer, row) => {
+    writeEvent(writer, row);
+    for (const part of row.origin ?? []) writer.uint(part);
+  },
+  (reader) => {
+    const row = readEvent(reader);
+    return reader.done ? row : { ...row, origin: [reader.uint(), reader.uint()] };
+  },
+);
+
+export const CANCEL_LINK_CODEC: RowCodec<CancelLinkRow> = jsonCodec("A link of a cancel list");
 
 export const PENDING_EVENT_CODEC: RowCodec<PendingEventRow> = rowCodec(
   "A pending event",

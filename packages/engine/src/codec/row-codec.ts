@@ -271,12 +271,19 @@ export function encodeGroup(row: GroupRow): Uint8Array {
   begin();
   for (const id of [row.debounced, row.active, row.next]) writer.string(id);
   writer.uint(row.since);
+  if (row.delayed !== undefined) writer.string(row.delayed);
   return writer.takeShared();
 }
 
 export function decodeGroup(value: Uint8Array): GroupRow {
   const reader = open(value, "A group of calls");
-  return { debounced: reader.string(), active: reader.string(), next: reader.string(), since: reader.uint() };
+  const row = {
+    debounced: reader.string(),
+    active: reader.string(),
+    next: reader.string(),
+    since: reader.uint(),
+  };
+  return reader.done ? row : { ...row, delayed: reader.string() };
 }
 
 /** Returns the fields that format 1 cannot store, as JSON. */

@@ -25,6 +25,7 @@ const FINISHED: ReadonlySet<TimerRow["kind"]> = new Set([
   "list",
   "event-waiters",
   "event-starts",
+  "event-cancels",
 ]);
 export const RUN_FIRST = "Start the server, let it run for a minute, stop it, and repeat the command.";
 

@@ -25,6 +25,7 @@ import { placeOfStream } from "../rules/remote-streams.ts";
 import { columnsOf } from "../tables/invocation-table.ts";
 import type { CheckpointWrite } from "../tables/packed-writes.ts";
 import { documentKey, GROUPS, splitObjectKey, type Tables } from "../tables/tables.ts";
+import { splitCancelLists } from "./cancel-lists.ts";
 import { GrowthError } from "./growth-error.ts";
 import type { SettledRows } from "./settled-rows.ts";
 
@@ -108,6 +109,7 @@ export class Split {
       this.#count(this.#ofId(id), topic);
     }
     for (const [, value] of rows.all("meta", "batches/")) this.#placeBatch(BATCH_CODEC.decode(value));
+    yield* splitCancelLists(this.#old.tables.events, (id) => this.#ofId(id));
     const tables: Record<string, (key: string, value: Uint8Array) => Copies> = {
       objects: (key, value) => this.#object(key, value),
       // The other inboxes are limit queues and the backlog.
@@ -253,7 +255,7 @@ export class Split {
     const [kind = "", second = ""] = key.split("/");
     if (["partition", "limit-rules", "tag-paths", "event-log", "events", "event-ids"].includes(kind))
       return "all";
-    if (kind === "backlog" || kind === "log-mark") return "none";
+    if (kind === "backlog" || kind === "log-mark" || kind === "cancel-links") return "none";
     if (kind === "batches" || kind.startsWith("schedule")) return partition;
     switch (kind) {
       case "lanes":

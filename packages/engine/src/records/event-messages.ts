@@ -1,5 +1,6 @@
 /** Applies the messages that carry events between partitions. See `rules/shared-events.ts`. */
 import type { EmitMessage, EventMessage } from "../event-rows.ts";
+import { startCancelSweep } from "../rules/cancel-on.ts";
 import { storeEvent } from "../rules/event-topics.ts";
 import { wakeWaiters } from "../rules/event-waits.ts";
 import type { Fold } from "../rules/fold.ts";
@@ -17,6 +18,7 @@ export function applyEventMessage(fold: Fold, message: EventMessage, reservedIds
     // The retention of an earlier event with this ID can end later here than in the coordinator.
     if (event.id !== undefined) events.ids.delete(eventIdKey(event, event.id));
     storeEvent(fold, { ...event, value }, position);
+    startCancelSweep(fold, event);
     wakeWaiters(fold, topicKey(event));
   }
 }

@@ -14,6 +14,7 @@ import type { Invocation, JournalEntry } from "../rows.ts";
 import { begin } from "../rules/admission.ts";
 import { pin } from "../rules/attempt-start.ts";
 import { refuseMisplaced } from "../rules/call-placement.ts";
+import { watchCancelEvents } from "../rules/cancel-on.ts";
 import { countCancel, isCancel } from "../rules/cancel-signal.ts";
 import { refuseDeployment } from "../rules/deployments.ts";
 import { startPosition } from "../rules/event-waits.ts";
@@ -78,6 +79,8 @@ export function createRestart(
   }
   const timeoutMs = known.extras?.queueing?.timeoutMs;
   if (timeoutMs !== undefined) setExtras(row, { queueing: { timeoutMs } });
+  // No stored event follows the cutoff of a restart, so this never cancels it.
+  watchCancelEvents(fold, row, known.extras?.cancelKey?.key ?? known.extras?.queueing?.group);
   fold.watcher?.created(row);
   if (row.target.kind === "run") editObject(fold.tables, row.target).runId = row.id;
   if (isPartial)

@@ -5,6 +5,7 @@ import { assert } from "../assert.ts";
 import type { SliceKind, TimerRow } from "../rows.ts";
 import { becomeDue, expireWaiting } from "../rules/admission.ts";
 import { drainBacklog, probeDeployment } from "../rules/backlog-drain.ts";
+import { continueCancelSweep } from "../rules/cancel-on.ts";
 import { cancelCall, cancelCallTree } from "../rules/cancel-tree.ts";
 import { continueDeadlockSearches } from "../rules/deadlock-slices.ts";
 import { deliverPending } from "../rules/deliveries.ts";
@@ -40,6 +41,7 @@ const SLICES: Readonly<Record<SliceKind, (fold: Fold, subject: string) => void>>
   event: expireEvent,
   "event-waiters": deliverDue,
   "event-starts": continueStarts,
+  "event-cancels": continueCancelSweep,
   batch: startBatch,
   "permit-report": continueReport,
   "permit-grants": continueGrants,

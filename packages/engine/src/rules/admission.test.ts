@@ -139,6 +139,14 @@ function checkStream(setup: Setup, load: Load): void {
       `${row.id} started before its delay`,
     );
   }
+  if (singleton === "replace" && delayMs > 0 && debounceMs === undefined) {
+    assert.deepEqual(
+      new Set(outcomes.slice(0, -1)),
+      new Set(["superseded"]),
+      "only the last delayed call may run",
+    );
+    return;
+  }
   const mayWaitForQuiet = debounceMs !== undefined && debounceMaxMs === undefined;
   if (mayWaitForQuiet || outcomes.includes("queue-expired")) return;
   assert.ok(

@@ -1,14 +1,16 @@
 /**
  * Admission control for new calls. The delay and the debounce apply first. When the call is due, its group's singleton
- * policy applies and its expiry timer starts.
+ * policy applies and its expiry timer starts. A call that itself sets `singleton: "replace"` also replaces calls on acceptance.
  */
 import type { Failure, Queueing } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
-import { isSixthEdition } from "../limits.ts";
+import { isEighthEdition, isSixthEdition } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
 import { isInBacklog } from "./backlog.ts";
 import { dropEmptyGroup, editGroup, groupKeyOf } from "./call-groups.ts";
+import { awaitsSweep } from "./cancel-keys.ts";
+import { applyCancelEvents } from "./cancel-on.ts";
 import { cancelCallTree } from "./cancel-tree.ts";
 import { completeInvocation } from "./completion.ts";
 import { setDeadline } from "./deadlines.ts";
@@ -22,14 +24,17 @@ import { setTimer, timeAfter } from "./timers.ts";
 /** The shortest time that a call waits for a permit before it expires, in ms. A free slot can be in another partition. */
 const PERMIT_WAIT_MS = 500;
 
-/** Starts a new invocation now, or sets the timer for its start. */
-export function begin(fold: Fold, row: Invocation, wanted: number): void {
+/** Starts a new invocation now, or sets the timer for its start. `own` has the options of the call, without those of rules. */
+export function begin(fold: Fold, row: Invocation, wanted: number, own?: Queueing): void {
   const queueing = row.extras?.queueing;
   const isDebounced = queueing !== undefined && (queueing.debounceMs ?? 0) > 0;
   // Change the status from "queued" first. If the invocation completed during this record while still "queued", the
   // completion would try to remove it from an object inbox that it never joined.
   if (queueing !== undefined) enterStatus(fold, row, "scheduled");
   const startAt = isDebounced ? Math.max(wanted, debounce(fold, row, queueing, wanted)) : wanted;
+  // A debounced call has already superseded its predecessor, as far as `debounceMax` allows.
+  if (own?.singleton === "replace" && isEighthEdition(fold.tables.settings))
+    replaceEarlier(fold, row, wanted > fold.at && !isDebounced);
   if (startAt <= fold.at) {
     becomeDue(fold, row);
     return;
@@ -59,8 +64,30 @@ function debounce(fold: Fold, row: Invocation, queueing: Queueing, delayedUntil:
   return Math.min(timeAfter(fold, debounceMs), latest);
 }
 
+/** Supersedes the group's delayed call. A call that has a delay itself also replaces the calls that are already due. */
+function replaceEarlier(fold: Fold, row: Invocation, isDelayed: boolean): void {
+  const { invocations, groups } = fold.tables;
+  const key = must(groupKeyOf(row), "group of a singleton");
+  const { delayed = "", debounced = "", next = "", active = "" } = groups.get(key) ?? {};
+  if (isDelayed) editGroup(fold.tables, key).delayed = row.id;
+  for (const id of isDelayed ? [delayed, debounced, next] : [delayed]) {
+    if (id === "") continue;
+    setExtras(invocations.edit(id), { isReplaced: true });
+    supersede(fold, id, row);
+  }
+  // A handler that schedules its own next run does not cancel itself.
+  if (!isDelayed || active === "" || (row.source.kind === "invocation" && row.source.id === active)) return;
+  const { expireAfterMs: _, ...unexpiring } = must(row.extras?.queueing, "options of a singleton");
+  if (replacesUnexpiring(fold, key, unexpiring)) setExtras(row, { queueing: unexpiring });
+  const replaced = invocations.edit(active);
+  setExtras(replaced, { isReplaced: true });
+  if (replaced.cancelledInAttempt === 0) cancelCallTree(fold, active, "");
+}
+
 /** Starts or queues an invocation whose start time has arrived. */
 export function becomeDue(fold: Fold, row: Invocation): void {
+  // A call that an event has cancelled must not replace a newer one.
+  if (awaitsSweep(fold.tables, row)) return applyCancelEvents(fold, row);
   const queueing = row.extras?.queueing;
   if (queueing === undefined) {
     startOrQueue(fold, row);
@@ -99,6 +126,7 @@ function replacesUnexpiring({ tables }: Fold, key: string, { singleton }: Queuei
 function enterGroup(fold: Fold, row: Invocation, key: string, { singleton }: Queueing): void {
   const group = editGroup(fold.tables, key);
   const { active, next } = group;
+  if (group.delayed === row.id) delete group.delayed;
   if (group.debounced === row.id) group.debounced = "";
   if (singleton !== undefined && active === "") group.active = row.id;
   dropEmptyGroup(fold.tables, key, group);

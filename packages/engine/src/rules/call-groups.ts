@@ -23,7 +23,8 @@ export function editGroup(tables: Tables, key: string): GroupRow {
 
 export function dropEmptyGroup(tables: Tables, key: string, group: GroupRow): void {
   if (group.debounced === "") group.since = 0;
-  if (group.debounced === "" && group.active === "" && group.next === "") tables.groups.delete(key);
+  if (group.debounced === "" && group.active === "" && group.next === "" && group.delayed === undefined)
+    tables.groups.delete(key);
 }
 
 /** Removes a completed invocation from its group, and starts its replacement if there is one. */
@@ -32,6 +33,7 @@ export function leaveGroup(fold: Fold, row: Invocation): void {
   if (key === undefined || fold.tables.groups.get(key) === undefined) return;
   const group = fold.tables.groups.edit(key);
   if (group.debounced === row.id) group.debounced = "";
+  if (group.delayed === row.id) delete group.delayed;
   if (group.next === row.id) group.next = "";
   const wasActive = group.active === row.id;
   if (wasActive) [group.active, group.next] = [group.next, ""];

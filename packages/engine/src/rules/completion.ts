@@ -4,6 +4,7 @@ import type { Result } from "@holdfast/protocol";
 import { assert } from "../assert.ts";
 import { isThirdEdition } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
+import { leaveCancelLists } from "../tables/cancel-lists.ts";
 import { objectKeyOf } from "../tables/tables.ts";
 import type { Task } from "../task-rows.ts";
 import { leaveGroup } from "./call-groups.ts";
@@ -63,6 +64,7 @@ export function recordOutcome(fold: Fold, row: Invocation, outcome: Result): voi
   if ((row.extras?.cancelledAt ?? row.extras?.cancels) !== undefined)
     setExtras(row, { cancelledAt: undefined, cancels: undefined });
   if (row.extras?.aliases !== undefined) removeAliases(fold.tables, row);
+  if (row.extras?.cancelKey !== undefined) leaveCancelLists(fold.tables.events, row);
   row.result = result;
   row.completedAt = fold.at;
   enterStatus(fold, row, "completed");

@@ -5,9 +5,12 @@
 import { encodeMessage, EVENTS_HEADER, joinBatch, MessageType, type EventHeader } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
-import type { BatchedEvent, PendingEventRow, Start } from "../event-rows.ts";
+import type { CancelKey } from "../cancel-key.ts";
+import type { BatchedEvent, PendingEventRow, Start, TopicName } from "../event-rows.ts";
 import { BATCH_BYTES_MAX } from "../limits.ts";
 import { batchKey, pendingEventKey } from "../tables/event-tables.ts";
+import { cancelKeyOf, cancellingEvent, cancelOnOf, currentCutoff } from "./cancel-keys.ts";
+import { handlersCancelledBy } from "./event-topics.ts";
 import type { Fold } from "./fold.ts";
 import { forwardSubmission } from "./remote-starts.ts";
 import { reportEventPressure } from "./shared-events.ts";
@@ -43,19 +46,54 @@ function runStarts(fold: Fold): void {
       events.pending.delete(key);
       log.head += 1;
     }
-    if (start.batch === undefined) startHandler(fold, start, [event], false);
-    else addToBatch(fold, start, event);
+    const cancelKey = cancelKeyOfStart(fold, start, event);
+    if (start.batch === undefined) startHandler(fold, start, [event], false, cancelKey);
+    else if (cancelKey === undefined || cancellingEvent(fold.tables, start.target, cancelKey) === undefined)
+      addToBatch(fold, start, event);
   }
   if (log.head === log.tail || log.isStarting) return;
   log.isStarting = true;
   continueLater(fold, "event-starts", "");
 }
 
+function cancelKeyOfStart(
+  { tables }: Fold,
+  { target, predecessor }: Start,
+  event: BatchedEvent,
+): CancelKey | undefined {
+  if (cancelOnOf(tables, target) === undefined) return undefined;
+  // With an inherited cutoff for its own name, the event would cancel the invocation that it starts.
+  const inherited = predecessor && {
+    ...predecessor,
+    events: predecessor.events.filter(({ name }) => name !== event.name),
+  };
+  return cancelKeyOf(tables, target, event.key, { after: event.position }, inherited);
+}
+
+/** Removes the events that a `cancelOn` event cancels from the batches that have not started. */
+export function cancelBatchedEvents(fold: Fold, { name, key, scope }: TopicName): void {
+  const { batches } = fold.tables.events;
+  for (const handler of handlersCancelledBy(fold.tables, name) ?? []) {
+    const rowKey = batchKey({ ...handler, key: handler.kind === "plain" ? "" : key, scope: scope ?? "" });
+    if (batches.get(rowKey)?.events.some((event) => event.key === key) !== true) continue;
+    const batch = batches.edit(rowKey);
+    batch.events = batch.events.filter((event) => event.key !== key);
+    batch.bytes = batch.events.reduce((sum, event) => sum + sizeOf(event), 0);
+    if (batch.events.length > 0) continue;
+    clearTimer(fold, batch.timer);
+    batches.delete(rowKey);
+  }
+}
+
+function sizeOf({ value, key, id }: BatchedEvent): number {
+  return value.length + key.length + id.length;
+}
+
 function addToBatch(fold: Fold, { id, target, batch: rule }: Start, event: BatchedEvent): void {
   const { batches } = fold.tables.events;
   const { size, withinMs } = must(rule, "batch rule");
   const key = batchKey(target);
-  const bytes = event.value.length + event.key.length + event.id.length;
+  const bytes = sizeOf(event);
   // A release may have lowered the size since the batch was opened.
   const open = batches.get(key);
   if (open !== undefined && (open.bytes + bytes > BATCH_BYTES_MAX || open.events.length >= size))
@@ -76,7 +114,16 @@ export function startBatch(fold: Fold, key: string): void {
   const batch = must(batches.get(key), key);
   batches.delete(key);
   if (fold.tables.timers.get(batch.timer) !== undefined) clearTimer(fold, batch.timer);
-  startHandler(fold, batch, batch.events, true);
+  // A batch with several keys has no cancel key, because its cancellation would lose the events of the other keys.
+  const first = batch.events[0]?.key;
+  const common = batch.events.every((event) => event.key === first) ? first : undefined;
+  startHandler(
+    fold,
+    batch,
+    batch.events,
+    true,
+    cancelKeyOf(fold.tables, batch.target, common, currentCutoff(fold.tables)),
+  );
 }
 
 function startHandler(
@@ -84,6 +131,7 @@ function startHandler(
   { id, target }: Start,
   events: readonly BatchedEvent[],
   isBatch: boolean,
+  cancelKey: CancelKey | undefined,
 ): void {
   const last = must(events.at(-1), "event to deliver");
   const described = events.map(({ name, key, id: eventId, value }): EventHeader =>
@@ -100,7 +148,7 @@ function startHandler(
     idempotencyKey: undefined,
     startAt: 0,
     source: { kind: "event", id: `${last.name} ${last.id}` },
-    extras: { eventsAfter: last.position },
+    extras: { eventsAfter: last.position, ...(cancelKey && { cancelKey }) },
   };
   if (!forwardSubmission(fold, submission)) submit(fold, submission);
 }

@@ -1,14 +1,22 @@
 /** Stores events in their topics, and removes them when their retention ends. */
 import { must } from "../assert.ts";
 import type { EventRow, NewEvent, TopicRow } from "../event-rows.ts";
-import { defaultFoldSettings } from "../limits.ts";
+import { defaultFoldSettings, isEighthEdition } from "../limits.ts";
+import { cancelListOf } from "../tables/cancel-lists.ts";
 import { eventIdKey, eventKey, POSITIONS_PER_MS, splitTopicKey, topicKey } from "../tables/event-tables.ts";
+import type { Subscriber } from "../tables/subscribers.ts";
 import type { Tables } from "../tables/tables.ts";
 import type { Fold } from "./fold.ts";
 import { setTimer, timeAfter } from "./timers.ts";
 
 /** How long the removal of an event is postponed while its topic has undelivered waiters, in milliseconds. */
 const POSTPONED_MS = 1_000;
+/** The shortest retention of a `cancelOn` event, in milliseconds. Successors that arrive after the event must still find it. */
+const CANCEL_RETENTION_MS = 24 * 3_600_000;
+
+export function handlersCancelledBy(tables: Tables, event: string): readonly Subscriber[] | undefined {
+  return isEighthEdition(tables.settings) ? tables.cancelledHandlers.get(event) : undefined;
+}
 
 export function editTopic(tables: Tables, key: string): TopicRow {
   const { topics } = tables.events;
@@ -34,15 +42,20 @@ export function storeEvent(fold: Fold, event: NewEvent, given?: number): EventRo
   const key = topicKey(event);
   const topic = editTopic(tables, key);
   const row = { position, id: event.id ?? `evt_${position.toString(36)}`, value: event.value };
-  tables.events.events.insert(eventKey(topic, topic.next), row, true);
+  tables.events.events.insert(
+    eventKey(topic, topic.next),
+    event.origin === undefined ? row : { ...row, origin: event.origin },
+    true,
+  );
   topic.next += 1;
   if (event.id !== undefined) tables.events.ids.insert(eventIdKey(event, event.id), position);
-  startEventRetention(fold, key);
+  startEventRetention(fold, key, handlersCancelledBy(tables, event.name) && CANCEL_RETENTION_MS);
   return row;
 }
 
-export function startEventRetention(fold: Fold, topic: string): void {
-  expireAfter(fold, topic, fold.tables.settings.eventRetentionMs ?? defaultFoldSettings.eventRetentionMs);
+export function startEventRetention(fold: Fold, topic: string, minMs = 0): void {
+  const { eventRetentionMs = defaultFoldSettings.eventRetentionMs } = fold.tables.settings;
+  expireAfter(fold, topic, Math.max(minMs, eventRetentionMs));
 }
 
 export function eventAt(tables: Tables, topic: Readonly<TopicRow>, offset: number): Readonly<EventRow> {
@@ -70,7 +83,8 @@ export function eventAfter(
 export function expireEvent(fold: Fold, key: string): void {
   const { tables } = fold;
   const topic = tables.events.topics.edit(key);
-  if (topic.isDelivering) return expireAfter(fold, key, POSTPONED_MS);
+  if (topic.isDelivering || cancelListOf(tables.events, key)?.sweep !== undefined)
+    return expireAfter(fold, key, POSTPONED_MS);
   const { id, position } = eventAt(tables, topic, topic.first);
   const idKey = eventIdKey(splitTopicKey(key), id);
   if (tables.events.ids.get(idKey) === position) tables.events.ids.delete(idKey);

@@ -8,6 +8,7 @@ import type { Tables } from "../tables/tables.ts";
 import type { Task } from "../task-rows.ts";
 import { isSpared, propagateCancel } from "./call-ownership.ts";
 import { calleesOf, stopTasks } from "./call-tree.ts";
+import { awaitsSweep } from "./cancel-keys.ts";
 import { enterStatus, type Fold } from "./fold.ts";
 import { createdTasks, isCreatedBy, journalSubject } from "./restate-kill.ts";
 import { usesRestateSdk } from "./restate.ts";
@@ -43,7 +44,7 @@ export function pendingStop(
   start: Readonly<Invocation>,
   newCall?: Fold["newCall"],
 ): Stop | "unknown" | undefined {
-  if (!tables.tasks.hasStops) return undefined;
+  if (!tables.tasks.hasStops && !tables.events.isSweeping) return undefined;
   let stop: "cancel" | "unknown" | undefined;
   const seen = new Set([start.id]);
   const ancestors: Ancestor[] = [{ row: start, passesCancel: start.cancelledInAttempt === 0 }];
@@ -62,6 +63,7 @@ export function pendingStop(
     const direct = directStop(tables, row)?.kind;
     if (direct === "kill" || direct === "kill-created") return "kill";
     if (direct === "cancel" && passesCancel) stop = direct;
+    if (passesCancel && awaitsSweep(tables, row)) stop = "cancel";
     // Only the oldest waiters are considered. The caller that created an invocation is the first.
     for (const waiter of currentWaiters(tables, row).slice(0, ANCESTORS_MAX))
       if (waiter.kind === "call") add(waiter.id, passesCancel && carriesCancel(tables, row, waiter));

@@ -5,6 +5,8 @@ import { isSecondEdition, isFifthEdition } from "../limits.ts";
 import type { Invocation, Target } from "../rows.ts";
 import { objectKeyOf, type Tables } from "../tables/tables.ts";
 import { begin } from "./admission.ts";
+import { awaitsSweep } from "./cancel-keys.ts";
+import { applyCancelEvents, watchCancelEvents } from "./cancel-on.ts";
 import { cancelCallTree, reasonOfTask } from "./cancel-tree.ts";
 import { forgetInvocation } from "./completion.ts";
 import { isBlockedBy } from "./deadlock.ts";
@@ -77,7 +79,7 @@ export function isRefusal(value: Target | Refusal): value is Refusal {
 
 export function submit(fold: Fold, submission: Submission): Submitted {
   const { tables } = fold;
-  if (tables.tasks.hasStops) stopUnstarted(fold, submission);
+  if (tables.tasks.hasStops || tables.events.isSweeping) stopUnstarted(fold, submission);
   const existing = findExisting(tables, submission);
   if (existing !== undefined && !isKeyFree(tables, existing)) return { kind: "existed", row: existing };
   // The inboxes of an event's subscribers were checked when the event was accepted.
@@ -89,7 +91,8 @@ export function submit(fold: Fold, submission: Submission): Submitted {
   const queueing = queueingOf(tables, row.target, row.extras?.queueing);
   // A limit rule must not drop, supersede or expire a failure handler from another partition.
   if (queueing !== undefined && row.source.kind !== "failure") setExtras(row, { queueing });
-  begin(fold, row, submission.startAt);
+  if (row.source.kind === "failure" || watchCancelEvents(fold, row, queueing?.group))
+    begin(fold, row, submission.startAt, submission.extras?.queueing);
   return { kind: "created", row };
 }
 
@@ -106,6 +109,7 @@ function stopUnstarted(fold: Fold, submission: Submission): void {
   const sender = source.kind === "invocation" ? tables.invocations.get(source.id) : undefined;
   if (sender !== undefined && pendingStop(tables, sender) === "kill") return;
   if (pendingStop(tables, row) === "kill") return killAhead(fold, row);
+  if (awaitsSweep(tables, row)) return applyCancelEvents(fold, tables.invocations.edit(row.id));
   const stop = directStop(tables, row);
   if (stop?.kind === "cancel") cancelCallTree(fold, row.id, "", reasonOfTask(stop));
 }
@@ -115,7 +119,8 @@ function stopUnstarted(fold: Fold, submission: Submission): void {
  * invocation did no work, so its key can be reused. For example, a caller that cancelled a delayed deletion can send it
  * again with the same key.
  */
-function isKeyFree(tables: Tables, row: Readonly<Invocation>): boolean {
+export function isKeyFree(tables: Tables, row: Readonly<Invocation>): boolean {
+  if (row.extras?.isReplaced === true) return false;
   return row.status === "completed" && !hasBegun(tables, row) && isSecondEdition(tables.settings);
 }
 

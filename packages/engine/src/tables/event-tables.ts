@@ -1,7 +1,14 @@
 /** Stores events, their waiters and their pending starts in the `meta` table. */
-import { BATCH_CODEC, EVENT_CODEC, jsonCodec, PENDING_EVENT_CODEC } from "../codec/event-codec.ts";
+import {
+  BATCH_CODEC,
+  CANCEL_LINK_CODEC,
+  EVENT_CODEC,
+  jsonCodec,
+  PENDING_EVENT_CODEC,
+} from "../codec/event-codec.ts";
 import type {
   BatchRow,
+  CancelLinkRow,
   EventLogRow,
   EventRow,
   EventWaiterRow,
@@ -56,6 +63,7 @@ export class EventTables {
   readonly waiters: Table<EventWaiterRow>;
   readonly pending: Table<PendingEventRow>;
   readonly batches: Table<BatchRow>;
+  readonly cancelLinks: Table<CancelLinkRow>;
   /** The only row of `#logs`, which is pinned in memory. It is inserted when it first changes. */
   readonly log: Readonly<EventLogRow>;
   readonly #logs: Table<EventLogRow>;
@@ -67,13 +75,21 @@ export class EventTables {
     this.waiters = metaTable(source, jsonCodec("An event waiter"));
     this.pending = metaTable(source, PENDING_EVENT_CODEC);
     this.batches = metaTable(source, BATCH_CODEC);
+    this.cancelLinks = metaTable(source, CANCEL_LINK_CODEC);
     this.#logs = metaTable(source, jsonCodec("The event log"), () => true);
     this.log = this.#logs.get(LOG_KEY) ?? { position: 0, head: 0, tail: 0, isStarting: false, delivering: 0 };
   }
 
   get tables(): ReadonlyArray<Table<never>> {
-    const { topics, events, ids, waiters, pending, batches } = this;
-    return [topics, events, ids, waiters, pending, batches, this.#logs] as unknown as Array<Table<never>>;
+    const { topics, events, ids, waiters, pending, batches, cancelLinks } = this;
+    return [topics, events, ids, waiters, pending, batches, cancelLinks, this.#logs] as unknown as Array<
+      Table<never>
+    >;
+  }
+
+  /** True while a `cancelOn` event has not reached all of its invocations. */
+  get isSweeping(): boolean {
+    return (this.log.cancelSweeps ?? 0) > 0;
   }
 
   editLog(): EventLogRow {

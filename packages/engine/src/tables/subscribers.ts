@@ -6,12 +6,15 @@ import { byCodeUnit } from "./key-order.ts";
 
 export type Subscriber = Pick<Target, "service" | "handler" | "kind">;
 
-/** Returns the subscribers by event name. The order does not depend on how the deployments were loaded. */
-export function subscribersOf(services: readonly ServiceManifest[]): Map<string, Subscriber[]> {
+/** Returns the handlers that have the option, by event name. The order does not depend on how the deployments were loaded. */
+export function subscribersOf(
+  services: readonly ServiceManifest[],
+  option: "on" | "cancelOn",
+): Map<string, Subscriber[]> {
   const byEvent = new Map<string, Subscriber[]>();
   for (const { name: service, handlers } of services.toSorted((a, b) => byCodeUnit(a.name, b.name))) {
-    for (const { name: handler, kind, on = [] } of handlers) {
-      for (const event of new Set(on)) {
+    for (const { name: handler, kind, [option]: events = [] } of handlers) {
+      for (const event of new Set(events)) {
         if (!byEvent.has(event)) byEvent.set(event, []);
         byEvent.get(event)?.push({ service, handler, kind });
       }

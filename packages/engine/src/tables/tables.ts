@@ -195,6 +195,7 @@ export class Tables {
   readonly #journal: Table<never>;
   #hasTags = false;
   #services = new Map<string, ServiceRow>();
+  #cancelledHandlers: ReadonlyMap<string, readonly Subscriber[]> = new Map();
   #subscribers: ReadonlyMap<string, readonly Subscriber[]> = new Map();
   /**
    * A cache keyed by deployment, service and handler. The maps are nested because the cache is read twice per call, and
@@ -338,6 +339,11 @@ export class Tables {
     return this.#subscribers;
   }
 
+  /** The handlers that have `cancelOn`, by event name. */
+  get cancelledHandlers(): ReadonlyMap<string, readonly Subscriber[]> {
+    return this.#cancelledHandlers;
+  }
+
   /** Rebuilds the data that is derived from the deployments. */
   refreshServices(): void {
     const services = new Map<string, ServiceRow>();
@@ -363,7 +369,9 @@ export class Tables {
       }
     }
     this.#services = services;
-    this.#subscribers = subscribersOf([...services.values()].map(({ manifest }) => manifest));
+    const manifests = [...services.values()].map(({ manifest }) => manifest);
+    this.#subscribers = subscribersOf(manifests, "on");
+    this.#cancelledHandlers = subscribersOf(manifests, "cancelOn");
     this.#hasTags = [...services.values()].some(({ tagSources }) => tagSources.size > 0);
     this.#handlerSettings.clear();
   }

@@ -92,6 +92,7 @@ export function sequenceAndEventRows({ sequences, events }: Tables): Array<reado
     ...rowsUnder(events.ids, "event-ids/").map(([key, position]) => [key, { position }] as const),
     ...rowsUnder(events.waiters, "event-waiters/"),
     ...rowsUnder(events.pending, "pending-events/"),
+    ...rowsUnder(events.cancelLinks, "cancel-links/"),
     ...rowsUnder(events.batches, "batches/"),
   ];
 }

@@ -51,22 +51,35 @@ function configure(world: World, draws: Draws, sliceSize: number): void {
 /** Deploys the subscribers, with new subscriptions and batch sizes. */
 function subscribe(world: World, draws: Draws): void {
   const on = (): string[] => draws.oneOf([["paid"], ["paid", "sent"], ["sent"], []]);
+  const cancelOn = (): string[] => draws.oneOf([[], ["seen"], ["paid", "seen"]]);
   const batch = () => ({ size: draws.oneOf([3, 2, 1]), withinMs: draws.oneOf([100, 2_000, 0]) });
   const services: ServiceManifest[] = [
     {
       name: "hear",
       kind: "service",
       handlers: [
-        { name: "one", kind: "plain", on: on() },
-        { name: "many", kind: "plain", on: on(), batch: batch() },
+        { name: "one", kind: "plain", cancelOn: cancelOn(), on: on() },
+        { name: "many", kind: "plain", cancelOn: cancelOn(), on: on(), batch: batch() },
       ],
     },
     {
       name: "tally",
       kind: "object",
-      handlers: [{ name: "add", kind: "exclusive", on: on(), ...draws.oneOf([{}, { batch: batch() }]) }],
+      handlers: [
+        {
+          name: "add",
+          kind: "exclusive",
+          cancelOn: cancelOn(),
+          on: on(),
+          ...draws.oneOf([{}, { batch: batch() }]),
+        },
+      ],
     },
-    { name: "order", kind: "workflow", handlers: [{ name: "run", kind: "run", on: on() }] },
+    {
+      name: "order",
+      kind: "workflow",
+      handlers: [{ name: "run", kind: "run", cancelOn: cancelOn(), on: on() }],
+    },
   ];
   world.register(services, { url: "http://subscribers", force: true, breaking: true });
 }

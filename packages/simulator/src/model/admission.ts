@@ -28,6 +28,23 @@ export function debounced(state: ModelState, invocation: ModelInvocation, startA
   return Math.max(startAt, Math.min(state.now + debounceMs, invocation.seriesSince + debounceMaxMs));
 }
 
+/** Applies a call's own `singleton: "replace"` on acceptance. Without a delay, only a delayed call is replaced this early. */
+export function replaceEarlier(state: ModelState, invocation: ModelInvocation, isDelayed: boolean): void {
+  invocation.isDelayedReplacement = isDelayed;
+  for (const role of isDelayed ? (["delayed", "debounced", "next"] as const) : (["delayed"] as const)) {
+    const older = memberOf(state, invocation, role);
+    if (older === undefined) continue;
+    older.isReplaced = true;
+    complete(state, older, engineFailure(409, "superseded"));
+  }
+  const active = memberOf(state, invocation, "active");
+  if (!isDelayed || active === undefined || active.id === invocation.source.id) return;
+  const { expireAfterMs: _, ...unexpiring } = invocation.queueing;
+  if (active.expiresAt === undefined) invocation.queueing = unexpiring;
+  active.isReplaced = true;
+  if (active.cancel === "none") cancel(state, active);
+}
+
 export function becomeDue(state: ModelState, invocation: ModelInvocation): void {
   setDeadline(state, invocation, invocation.queueing.timeoutMs);
   const { singleton, expireAfterMs } = invocation.queueing;

@@ -26,6 +26,7 @@ import {
 import { becomeDue } from "./admission.ts";
 import { markCancelled, waitedFor } from "./call-state.ts";
 import { breakChain, cancelCall } from "./callees.ts";
+import { cancelKeyFor, predecessorOf } from "./cancel-keys.ts";
 import { queueingOfCallee, setCallDeadline } from "./deadlines.ts";
 import { stopUnstarted } from "./deferred-stops.ts";
 import { inheritedCall, useUp } from "./inheritance.ts";
@@ -79,10 +80,9 @@ function submitCall(
   id: string,
   record: () => void,
 ): void {
-  const { service, handler, key, scope, limitKey, idempotencyKey, parameter, headers } = command;
+  const { idempotencyKey, parameter, headers } = command;
   const kind = resolve(state, command);
-  const flow = { ...(scope === undefined ? {} : { scope }), ...(limitKey === undefined ? {} : { limitKey }) };
-  const target = { service, handler, key, kind, ...flow };
+  const target = { ...addressOf(command), kind };
   if (idempotencyKey === "") throw new Refused("idempotency-key-invalid");
   const hasRule = command.cancellation !== undefined;
   const isCleanup = hasRule && command.isCleanup === true;
@@ -97,10 +97,12 @@ function submitCall(
   const sentBy = isNamedSend ? `${caller.seedId}:${command.invocationIdCompletionId}` : undefined;
   const queueing = isCancelled ? undefined : queueingOfCallee(command);
   const submission = { id, target, idempotencyKey, inputHash, startAt, source, sentBy };
+  const cancelKey = cancelKeyFor(state, target, queueing?.group, predecessorOf(caller, command));
+  const own = { ...(queueing && { queueing }), ...(cancelKey && { cancelKey }) };
   const to = remoteOwnerOf(state, id);
   if (to !== undefined) {
     record();
-    const extras = { ...(queueing && { queueing }), ...(isSent && { isSent }), ...originOf(state, caller) };
+    const extras = { ...own, ...(isSent && { isSent }), ...originOf(state, caller) };
     const details = { bytes: encodeMessage(input), ...(isCancelled && cancelRemote(caller, command)) };
     const message = { kind: "invoke", ...submission, ...details, extras } as const;
     return sendRequest(state, caller, { to, ...operationsOf(command) }, message);
@@ -116,7 +118,7 @@ function submitCall(
   const journal = [entryOf(input, 0, { cause: schemaStamp(state, target) })];
   useUp(caller, earlier);
   if (command.type === MessageType.Call) state.newCall = { caller: caller.id, callee: id, isCleanup };
-  const callee = known ?? submit(state, { ...submission, journal, inherited: earlier?.inherited, queueing });
+  const callee = known ?? submit(state, { ...submission, ...own, journal, inherited: earlier?.inherited });
   state.newCall = undefined;
   if (known === undefined) callee.isSent = isSent;
   // Record the command after submitting the call. If the new call superseded or cancelled other calls, their notifications
@@ -146,6 +148,11 @@ function cancelRemote(caller: ModelInvocation, command: Calling) {
   const hasRule = command.type === MessageType.Call && command.cancellation !== undefined;
   if (hasRule) markCancelled(caller, command.completionId);
   return { isCancelled: true, hasRule: hasRule || undefined } as const;
+}
+
+function addressOf({ service, handler, key, scope, limitKey }: Calling) {
+  const flow = { ...(scope === undefined ? {} : { scope }), ...(limitKey === undefined ? {} : { limitKey }) };
+  return { service, handler, key, ...flow };
 }
 
 function operationsOf(command: Calling) {

@@ -5,13 +5,21 @@
  *   completes every wait for its name, key and scope.
  * - An event with the name, scope and ID of a retained event is ignored.
  * - A wait receives the oldest retained event after its position, or else the next event.
+ * - Partition 0 accepts all events, and sends them to the other partitions.
  * - A batch starts when it is full, or when its first event has waited for `withinMs`.
  *
  * Every delivery happens in the record that accepts the event. The size limit of a batch is not modeled.
  */
 
-import { defaultFoldSettings, type NewEvent, type Recipient, type Target } from "@holdfast/engine";
 import {
+  defaultFoldSettings,
+  type CancelKey,
+  type NewEvent,
+  type Predecessor,
+  type Recipient,
+} from "@holdfast/engine";
+import {
+  encodeMessage,
   encodeReceivedEvent,
   eventProblem,
   EVENTS_HEADER,
@@ -24,46 +32,57 @@ import {
 } from "@holdfast/protocol";
 
 import { closesCircle } from "./calls.ts";
+import { cancelKeyFor, hasCancelEvent, isCancelEvent, predecessorOf } from "./cancel-keys.ts";
+import { applyCancelEvent } from "./cancel-on.ts";
 import { entryOf } from "./journal.ts";
 import { answer } from "./lifecycle.ts";
+import { otherPartitions, remoteOwnerOf, send } from "./links.ts";
 import { latest, Refused, violation, type ModelInvocation, type ModelState } from "./model-state.ts";
+import type { MessageOf } from "./partition-state.ts";
 import { handlerOf, schemaStamp, serviceOf } from "./services.ts";
 import { POSITIONS_PER_MS, topicName, type ModelBatch, type ModelEvent } from "./stream-state.ts";
 import { existing, requirePlace, submit } from "./submit.ts";
 
-type Subscriber = { readonly id: string; readonly target: Target; readonly batch: BatchRule | undefined };
+const DAY_MS = 24 * 3_600_000;
+
+type Subscriber = MessageOf<"emit">["starts"][number];
 /** The handler that sends an event. `record` is called if the event is valid. */
-type Sender = { readonly invocation: ModelInvocation; readonly record: () => void };
+type Sender = {
+  readonly invocation: ModelInvocation;
+  readonly record: () => void;
+  readonly predecessor?: Predecessor | undefined;
+};
 
 export function emitCommand(
   state: ModelState,
-  { event: name, key, scope, id, value }: EmitEventCommand,
+  command: EmitEventCommand,
   recipients: string,
   sender: Sender,
 ): void {
+  const { event: name, key, scope, id, value } = command;
   const event = { name, key, scope: scope || undefined, id: id || undefined, value };
-  emit(state, event, JSON.parse(recipients) as Recipient[], sender);
+  emit(state, event, JSON.parse(recipients) as Recipient[], {
+    ...sender,
+    predecessor: predecessorOf(sender.invocation, command),
+  });
 }
 
 export function emit(state: ModelState, sent: NewEvent, recipients: readonly Recipient[], sender?: Sender) {
   if (!isValid(sent, sent.value.length)) throw new Refused("event-invalid");
-  const { name, scope = "", id } = sent;
-  const isDuplicate = state.events.some(
-    (each) => each.hasOwnId && each.id === id && each.name === name && each.scope === scope,
-  );
+  const { name, id } = sent;
+  const isDuplicate = isRetained(state, sent);
+  if (!isDuplicate && sent.key === "" && isCancelEvent(state, name)) throw new Refused("event-invalid");
   const subscribers = isDuplicate ? [] : recipients.flatMap((each) => resolve(state, sent, each, sender));
   sender?.record();
   if (isDuplicate) return { id, existed: true };
-  const event = store(state, sent);
-  for (const subscriber of subscribers) {
-    if (subscriber.batch === undefined) start(state, { ...subscriber, events: [event] }, false);
-    else collect(state, subscriber, subscriber.batch, event);
+  const partition = state.placement?.partition ?? 0;
+  if (partition > 0) {
+    const { value: bytes, ...fields } = sent;
+    const origin = isCancelEvent(state, name) ? ([partition, state.takeNumber()] as const) : undefined;
+    send(state, 0, { kind: "emit", event: { ...fields, origin }, starts: subscribers, bytes });
+    return { id, existed: false };
   }
-  for (const wait of state.eventWaits.filter(({ topic }) => topic === event.topic)) {
-    state.eventWaits = state.eventWaits.filter((each) => each !== wait);
-    const waiting = state.invocations.get(wait.id);
-    if (waiting !== undefined) deliver(state, waiting, wait.completionId, event);
-  }
+  const event = accept(state, sent, subscribers);
   const started = subscribers.map(({ id: planned, target, batch }) => {
     const run = target.kind === "run" ? state.object(target).runId : undefined;
     return {
@@ -73,6 +92,42 @@ export function emit(state: ModelState, sent: NewEvent, recipients: readonly Rec
     };
   });
   return { id: event.id, existed: false, started };
+}
+
+function isRetained(state: ModelState, { name, scope = "", id }: NewEvent): boolean {
+  return state.events.some(
+    (each) => each.hasOwnId && each.id === id && each.name === name && each.scope === scope,
+  );
+}
+
+export function receiveEvent(state: ModelState, message: MessageOf<"emit" | "event">): void {
+  const sent = { ...message.event, value: message.bytes };
+  if (message.kind === "event") publish(state, store(state, sent, message.position), []);
+  else if (!isRetained(state, sent)) accept(state, sent, message.starts);
+}
+
+function accept(state: ModelState, sent: NewEvent, subscribers: readonly Subscriber[]): ModelEvent {
+  const event = store(state, sent);
+  const { value: bytes, ...fields } = sent;
+  for (const to of otherPartitions(state))
+    send(state, to, { kind: "event", event: fields, position: event.position, bytes });
+  publish(state, event, subscribers);
+  return event;
+}
+
+function publish(state: ModelState, event: ModelEvent, subscribers: readonly Subscriber[]): void {
+  applyCancelEvent(state, event);
+  for (const subscriber of subscribers) {
+    const { target, batch, predecessor } = subscriber;
+    const cancelKey = cancelKeyFor(state, target, undefined, predecessor, event);
+    if (batch === undefined) start(state, { ...subscriber, events: [event] }, false, cancelKey);
+    else if (!hasCancelEvent(state, { target, cancelKey })) collect(state, subscriber, batch, event);
+  }
+  for (const wait of state.eventWaits.filter(({ topic }) => topic === event.topic)) {
+    state.eventWaits = state.eventWaits.filter((each) => each !== wait);
+    const waiting = state.invocations.get(wait.id);
+    if (waiting !== undefined) deliver(state, waiting, wait.completionId, event);
+  }
 }
 
 function isValid(address: Omit<NewEvent, "value">, bytes = 0): boolean {
@@ -98,18 +153,25 @@ function resolve(
     target,
     (holder) => sender !== undefined && closesCircle(state, sender.invocation, holder),
   );
-  return [{ id, target, batch }];
+  return [
+    { id, target, ...(batch && { batch }), ...(sender?.predecessor && { predecessor: sender.predecessor }) },
+  ];
 }
 
-function store(state: ModelState, { name, key, scope = "", id, value }: NewEvent): ModelEvent {
+function store(
+  state: ModelState,
+  { name, key, scope = "", id, value, origin }: NewEvent,
+  assigned?: number,
+): ModelEvent {
   const topic = topicName(name, key, scope);
   useTopic(state, topic);
-  const position = Math.max(state.eventPosition + 1, state.now * POSITIONS_PER_MS);
+  const position = assigned ?? Math.max(state.eventPosition + 1, state.now * POSITIONS_PER_MS);
   state.eventPosition = position;
   const identity = { id: id ?? `evt_${position.toString(36)}`, hasOwnId: id !== undefined };
-  const event = { topic, name, key, scope, position, ...identity, value };
+  const event = { topic, name, key, scope, position, ...identity, origin, value };
   state.events.push(event);
-  const due = latest(state.now + (state.settings.eventRetentionMs ?? defaultFoldSettings.eventRetentionMs));
+  const retentionMs = state.settings.eventRetentionMs ?? defaultFoldSettings.eventRetentionMs;
+  const due = latest(state.now + Math.max(retentionMs, isCancelEvent(state, name) ? DAY_MS : 0));
   state.setTimer({ kind: "event", id: topic, completionId: 0, due: [due, due] });
   return event;
 }
@@ -143,11 +205,18 @@ export function startBatch(state: ModelState, name: string): void {
   const batch = state.batches.get(name);
   state.batches.delete(name);
   state.clearTimers(({ id }) => id === name);
-  if (batch !== undefined) start(state, batch, true);
+  if (batch === undefined) return;
+  const [key, ...others] = new Set(batch.events.map((event) => event.key));
+  start(state, batch, true, cancelKeyFor(state, batch.target, others.length === 0 ? key : undefined));
 }
 
 /** Starts a subscriber, unless it is a workflow that already has a run. */
-function start(state: ModelState, { id, target, events }: ModelBatch, isBatch: boolean): void {
+function start(
+  state: ModelState,
+  { id, target, events }: ModelBatch,
+  isBatch: boolean,
+  cancelKey: CancelKey | undefined,
+): void {
   const last = events.at(-1);
   if (last === undefined || existing(state, id, target) !== undefined) return;
   const described = events.map((each) => [
@@ -161,16 +230,23 @@ function start(state: ModelState, { id, target, events }: ModelBatch, isBatch: b
     headers: [[EVENTS_HEADER, JSON.stringify(described)]],
     value: isBatch ? joinBatch(events.map(({ value }) => value)) : last.value,
   } as const;
-  submit(state, {
+  const call = {
     id,
     target,
     idempotencyKey: undefined,
     inputHash: 0,
     startAt: 0,
     source: { kind: "event", id: `${last.name} ${last.id}` },
-    journal: [entryOf(input, 0, { cause: schemaStamp(state, target) })],
-    eventsAfter: last.position,
-  });
+  } as const;
+  const extras = { eventsAfter: last.position, ...(cancelKey && { cancelKey }) };
+  const to = remoteOwnerOf(state, id);
+  if (to !== undefined) send(state, to, { kind: "invoke", ...call, extras, bytes: encodeMessage(input) });
+  else
+    submit(state, {
+      ...call,
+      ...extras,
+      journal: [entryOf(input, 0, { cause: schemaStamp(state, target) })],
+    });
 }
 
 export function requestEvent(

@@ -4,6 +4,7 @@
  */
 
 import {
+  type CancelKey,
   defaultFoldSettings,
   type AwaitingSet,
   type FoldSettings,
@@ -58,7 +59,12 @@ export type ModelInvocation = {
   status: InvocationStatus;
   readonly createdAt: number;
   /** The queueing options, including those inherited from limit rules. */
-  readonly queueing: Queueing;
+  queueing: Queueing;
+  cancelKey?: CancelKey | undefined;
+  /** True while a call that itself set `singleton: "replace"` is waiting for its delay to end. */
+  isDelayedReplacement?: boolean;
+  /** True if a newer call replaced this one on acceptance. Its idempotency key then stays in use. */
+  isReplaced?: true;
   /** The invocation's role in its call group. `seriesSince` is the arrival time of the first call in its debounced series. */
   role?: "debounced" | "active" | "next" | undefined;
   seriesSince?: number;
@@ -379,8 +385,12 @@ export function latest(at: number): number {
 export function memberOf(
   state: ModelState,
   invocation: ModelInvocation,
-  role: ModelInvocation["role"],
+  role: ModelInvocation["role"] | "delayed",
 ): ModelInvocation | undefined {
+  const hasRole = (other: ModelInvocation): boolean =>
+    role === "delayed"
+      ? other.isDelayedReplacement === true && other.status === "scheduled"
+      : other.role === role;
   const groupOf = ({ target, queueing }: ModelInvocation): string =>
     JSON.stringify([
       target.service,
@@ -391,6 +401,6 @@ export function memberOf(
       queueing.group,
     ]);
   return [...state.invocations.values()].find(
-    (other) => other !== invocation && other.role === role && groupOf(other) === groupOf(invocation),
+    (other) => other !== invocation && hasRole(other) && groupOf(other) === groupOf(invocation),
   );
 }

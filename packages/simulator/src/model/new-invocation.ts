@@ -17,6 +17,7 @@ export type Submission = {
   readonly source: InvocationSource;
   readonly journal: ModelEntry[];
   readonly queueing?: Queueing | undefined;
+  readonly cancelKey?: ModelInvocation["cancelKey"];
   readonly seedId?: string;
   readonly sentBy?: string | undefined;
   readonly inherited?: Inheritance | undefined;

@@ -4,6 +4,7 @@ import { unreachable, type ActionRecord, type RecordBody } from "@holdfast/engin
 import { MessageType, type JournalMessage } from "@holdfast/protocol";
 
 import { reschedule, waitFor } from "./calls.ts";
+import { cancelKeyFor } from "./cancel-keys.ts";
 import { requestEvent } from "./events.ts";
 import { carriedOver, heirOf } from "./inheritance.ts";
 import { calleeOf, isNotification, openOf, prefixOf, withResult } from "./journal.ts";
@@ -170,6 +171,7 @@ function restart(state: ModelState, record: RecordOf<"restart">) {
     },
     deployment,
     restateVersion,
+    cancelKey: cancelKeyFor(state, old.target, old.cancelKey?.key ?? old.queueing.group),
     eventsAfter: old.eventsAfter,
     lists: old.lists,
   });

@@ -8,6 +8,7 @@ import { decodePartitionMessage, decodeRecords, must, type ReceiveRecord } from 
 import { probe } from "./callees.ts";
 import { followConfiguration } from "./configuration.ts";
 import { runStack, runStop } from "./deferred-stops.ts";
+import { receiveEvent } from "./events.ts";
 import { linkTo } from "./links.ts";
 import { Refused, type ModelState } from "./model-state.ts";
 import type { MessageOf, ModelMessage } from "./partition-state.ts";
@@ -50,6 +51,9 @@ export function applyMessage(state: ModelState, from: number, message: ModelMess
     case "signal":
       state.affected.add(message.id);
       return applySignal(state, message);
+    case "emit":
+    case "event":
+      return receiveEvent(state, message);
     case "configure":
       return followConfiguration(state, message.change);
     default:

@@ -19,8 +19,8 @@ import { existing, inputOf, submit } from "./submit.ts";
 
 export function serveInvoke(state: ModelState, from: number, message: MessageOf<"invoke">): void {
   const { requester, id, target, isCancelled = false } = message;
-  if (requester === undefined && message.source.kind !== "failure")
-    throw new Error("The model covers only the remote calls of handlers, and failure handlers");
+  if (requester === undefined && !["failure", "event"].includes(message.source.kind))
+    throw new Error("The model covers only the remote calls of handlers, subscribers and failure handlers");
   const input = inputOf(message.bytes);
   stopUnstarted(state, existing(state, id, target));
   const known = existing(state, id, target);
@@ -32,6 +32,7 @@ export function serveInvoke(state: ModelState, from: number, message: MessageOf<
       // The callee of a cancelled caller must not start. The sender's clock can lag, so its start time is not used.
       startAt: isCancelled ? state.now + 1 : message.startAt,
       journal: [entryOf(input, 0, { cause: schemaStamp(state, target) })],
+      cancelKey: message.extras?.cancelKey,
       queueing: message.extras?.queueing,
     });
   state.affected.add(callee.id);

@@ -8,7 +8,9 @@ import { isHashOf, type RecordBody } from "@holdfast/engine";
 import { decodeMessage, MessageType, ProtocolError, type InputCommand } from "@holdfast/protocol";
 
 import type { ObjectAddress } from "../object-name.ts";
-import { becomeDue, debounced } from "./admission.ts";
+import { becomeDue, debounced, replaceEarlier } from "./admission.ts";
+import { cancelKeyFor } from "./cancel-keys.ts";
+import { cancelIfMatched } from "./cancel-on.ts";
 import { stopUnstarted } from "./deferred-stops.ts";
 import { entryOf } from "./journal.ts";
 import { forgetInvocation, hasBegun } from "./lifecycle.ts";
@@ -47,7 +49,7 @@ export function existing(
   target: Invoke["target"],
 ): ModelInvocation | undefined {
   const known = withKeyOf(state, id, target);
-  return known?.status === "completed" && !hasBegun(known) ? undefined : known;
+  return known?.status === "completed" && !hasBegun(known) && known.isReplaced !== true ? undefined : known;
 }
 
 function withKeyOf(state: ModelState, id: string, target: Invoke["target"]): ModelInvocation | undefined {
@@ -99,12 +101,17 @@ export function invoke(state: ModelState, record: Invoke, input: InputCommand) {
 export function submit(state: ModelState, submission: Submission): ModelInvocation {
   const { id, target, source } = submission;
   const invocation = newInvocation(state, submission);
+  if (source.kind !== "failure")
+    invocation.cancelKey = submission.cancelKey ?? cancelKeyFor(state, target, submission.queueing?.group);
   const freed = source.kind === "restart" ? undefined : withKeyOf(state, id, target);
   if (freed !== undefined) forgetInvocation(state, freed);
   state.invocations.set(id, invocation);
   if (target.kind === "run") state.object(target).runId = id;
   submission.prepare?.(invocation);
+  if (cancelIfMatched(state, invocation)) return invocation;
   const startAt = debounced(state, invocation, submission.startAt);
+  if (submission.queueing?.singleton === "replace")
+    replaceEarlier(state, invocation, submission.startAt > state.now && invocation.role !== "debounced");
   if (startAt > state.now) schedule(state, invocation, startAt);
   else becomeDue(state, invocation);
   return invocation;

@@ -4,6 +4,7 @@
  */
 
 import { isSpared, modeOf } from "./call-state.ts";
+import { hasCancelEvent } from "./cancel-keys.ts";
 import { openOf } from "./journal.ts";
 import { remoteOwnerOf, requestOf, send } from "./links.ts";
 import type { ModelInvocation, ModelState } from "./model-state.ts";
@@ -126,12 +127,13 @@ export function callersOf(
  * propagate through an invocation that is already cancelled.
  */
 export function pendingStop(state: ModelState, invocation: ModelInvocation): Stop | undefined {
-  if (state.tasks.length === 0) return undefined;
+  if (state.tasks.length === 0 && state.events.length === 0) return undefined;
   return (["kill", "cancel"] as const).find((stop) => {
     const ancestors = new Set([invocation]);
     for (const each of ancestors) {
       if (stop === "cancel" && each.cancel !== "none") continue;
-      if (taskFor(state, stop, each) !== undefined) return true;
+      if (taskFor(state, stop, each) !== undefined || (stop === "cancel" && hasCancelEvent(state, each)))
+        return true;
       for (const caller of callersOf(state, each, stop)) ancestors.add(caller);
     }
     return false;

@@ -18,6 +18,7 @@ import { conflictOf, originalsOf } from "../../rules/call-conflicts.ts";
 import { callModeOf, setCallMode } from "../../rules/call-ownership.ts";
 import { refuseSplitGroup } from "../../rules/call-placement.ts";
 import { calleeExtras } from "../../rules/callee-extras.ts";
+import { withCancelKey } from "../../rules/cancel-keys.ts";
 import { precedesCancel } from "../../rules/cancel-signal.ts";
 import { cancelCall, cancelCallTree } from "../../rules/cancel-tree.ts";
 import { completeInvocation } from "../../rules/completion.ts";
@@ -94,7 +95,13 @@ function submitCallee(
   const queueing = calleeQueueing(callee);
   const isNamedSend = callee.idempotencyKey !== undefined && callee.type === MessageType.OneWayCall;
   const isJoinableSend = isNamedSend || (callee.type === MessageType.OneWayCall && target.kind === "run");
-  const extras = calleeExtras(fold.tables, row, queueing && { queueing });
+  const extras = withCancelKey(
+    fold.tables,
+    target,
+    row,
+    callee,
+    calleeExtras(fold.tables, row, queueing && { queueing }),
+  );
   const submission: Submission = {
     id,
     target,

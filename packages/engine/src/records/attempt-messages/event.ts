@@ -8,6 +8,8 @@ import {
 
 import type { Recipient, TopicName } from "../../event-rows.ts";
 import { COORDINATOR } from "../../placement.ts";
+import { predecessorOf } from "../../rules/cancel-keys.ts";
+import { handlersCancelledBy } from "../../rules/event-topics.ts";
 import { requestEvent } from "../../rules/event-waits.ts";
 import type { Refusal } from "../../rules/fold.ts";
 import { sendMessage } from "../../rules/partition-outbox.ts";
@@ -28,10 +30,18 @@ export function emitEventCommand(
   if ("code" in plan) return plan;
   record();
   if (plan.isDuplicate) return undefined;
-  if (context.fold.tables.partitions.isCoordinator) acceptEvent(context.fold, event, plan.starts);
+  const { tables } = context.fold;
+  const { placement, isCoordinator } = tables.partitions;
+  const predecessor = predecessorOf(context.row, command);
+  const starts =
+    predecessor === undefined ? plan.starts : plan.starts.map((start) => ({ ...start, predecessor }));
+  if (placement === undefined || isCoordinator) acceptEvent(context.fold, event, starts);
   else {
     const { value: bytes, ...fields } = event;
-    sendMessage(context.fold, COORDINATOR, { kind: "emit", event: fields, starts: plan.starts, bytes });
+    const ordered = handlersCancelledBy(tables, event.name) && {
+      origin: [placement.partition, tables.takeNumber()] as const,
+    };
+    sendMessage(context.fold, COORDINATOR, { kind: "emit", event: { ...fields, ...ordered }, starts, bytes });
   }
   return undefined;
 }

@@ -1,0 +1,108 @@
+/**
+ * Decides which events cancel an invocation of a handler with `cancelOn`. The decision compares the invocation's cutoffs with the
+ * stored events, so it does not depend on whether the invocation or the event reaches a partition first.
+ */
+import type { Command } from "@holdfast/protocol";
+
+import type { CancelKey, Cutoff } from "../cancel-key.ts";
+import type { EventRow, Predecessor } from "../event-rows.ts";
+import { isEighthEdition } from "../limits.ts";
+import type { Invocation, InvocationExtras, Target } from "../rows.ts";
+import { topicKey } from "../tables/event-tables.ts";
+import type { Tables } from "../tables/tables.ts";
+import { eventAt } from "./event-topics.ts";
+
+/** Returns the `cancelOn` option in the newest revision of a handler. */
+export function cancelOnOf(tables: Tables, { service, handler }: Target): readonly string[] | undefined {
+  if (tables.cancelledHandlers.size === 0 || !isEighthEdition(tables.settings)) return undefined;
+  return tables.service(service)?.handlers.get(handler)?.cancelOn;
+}
+
+/** Returns the cancel key of a new invocation, or undefined if no event can cancel it. `key` applies to a plain service. */
+export function cancelKeyOf(
+  tables: Tables,
+  target: Target,
+  key: string | undefined,
+  cutoff: Cutoff,
+  predecessor?: Predecessor,
+): CancelKey | undefined {
+  const names = [...new Set(cancelOnOf(tables, target))];
+  const shared = predecessor?.events.filter(({ name }) => names.includes(name)) ?? [];
+  const own = target.key || key || (shared.length > 0 ? predecessor?.key : undefined);
+  if (names.length === 0 || own === undefined) return undefined;
+  const inherited =
+    predecessor?.key === own && predecessor.scope === target.scope && !predecessor.hasReceivedCancel
+      ? shared
+      : [];
+  return {
+    key: own,
+    events: names.map((name) => inherited.find((each) => each.name === name) ?? { name, ...cutoff }),
+  };
+}
+
+/** Returns what the invocations that a command starts can inherit from its sender. */
+export function predecessorOf(
+  { extras, target }: Readonly<Invocation>,
+  { cancelsBefore = 0 }: Command,
+): Predecessor | undefined {
+  if (extras?.cancelKey === undefined) return undefined;
+  const { key, events } = extras.cancelKey;
+  const hasReceivedCancel = cancelsBefore > 0 && cancelsBefore >= (extras.cancels ?? 0);
+  return { key, events, hasReceivedCancel, ...(target.scope !== undefined && { scope: target.scope }) };
+}
+
+/** Returns the cutoff of a call that this partition accepts now. */
+export function currentCutoff({ events, partitions, meta }: Tables): Cutoff {
+  const after = events.log.position;
+  const { placement, isCoordinator } = partitions;
+  return placement === undefined || isCoordinator
+    ? { after }
+    : { after, origin: [placement.partition, meta.nextTimerSeq] };
+}
+
+/** Adds the cancel key to the extras of a handler's call or send. */
+export function withCancelKey(
+  tables: Tables,
+  target: Target,
+  sender: Readonly<Invocation>,
+  command: Command,
+  extras: InvocationExtras | undefined,
+): InvocationExtras | undefined {
+  if (cancelOnOf(tables, target) === undefined) return extras;
+  const cancelKey = cancelKeyOf(
+    tables,
+    target,
+    extras?.queueing?.group,
+    currentCutoff(tables),
+    predecessorOf(sender, command),
+  );
+  return cancelKey === undefined ? extras : { ...extras, cancelKey };
+}
+
+/** Returns a stored event that cancels the owner of a cancel key, and has not been applied to it. */
+export function cancellingEvent(
+  tables: Tables,
+  { scope }: Target,
+  { key, events, appliedUpTo = 0 }: CancelKey,
+): { readonly name: string; readonly id: string } | undefined {
+  for (const { name, after, origin } of events) {
+    const topic = tables.events.topics.get(topicKey({ name, key, scope }));
+    if (topic === undefined) continue;
+    for (let offset = topic.next - 1; offset >= topic.first; offset--) {
+      const event = eventAt(tables, topic, offset);
+      if (event.position <= Math.max(after, appliedUpTo)) break;
+      if (!wasSentBefore(event, origin)) return { name, id: event.id };
+    }
+  }
+  return undefined;
+}
+
+function wasSentBefore({ origin }: EventRow, call: Cutoff["origin"]): boolean {
+  return origin !== undefined && origin[0] === call?.[0] && origin[1] < call[1];
+}
+
+/** Returns true if an unfinished sweep will cancel the invocation. */
+export function awaitsSweep(tables: Tables, { target, extras, status }: Readonly<Invocation>): boolean {
+  if (extras?.cancelKey === undefined || status === "completed" || !tables.events.isSweeping) return false;
+  return cancellingEvent(tables, target, extras.cancelKey) !== undefined;
+}

@@ -1,0 +1,83 @@
+/** Models which events cancel an invocation (docs/reference/stopping.md#business-keys). */
+
+import type { CancelKey, Cutoff, Predecessor, Target } from "@holdfast/engine";
+import { CANCEL_SIGNAL, MessageType, type Command } from "@holdfast/protocol";
+
+import type { ModelInvocation, ModelState } from "./model-state.ts";
+import { handlerOf, serviceOf } from "./services.ts";
+import type { ModelEvent } from "./stream-state.ts";
+
+export function cancelOnOf(
+  state: ModelState,
+  { service, handler }: Pick<Target, "service" | "handler">,
+): readonly string[] {
+  return handlerOf(serviceOf(state, service)?.manifest, handler)?.cancelOn ?? [];
+}
+
+export function isCancelEvent(state: ModelState, name: string): boolean {
+  return [...state.deployments.values()]
+    .flatMap(({ manifest }) => manifest.services)
+    .some((each) =>
+      serviceOf(state, each.name)?.manifest.handlers.some(({ cancelOn }) => cancelOn?.includes(name)),
+    );
+}
+
+export function predecessorOf(
+  { cancelKey, target: { scope }, journal }: ModelInvocation,
+  { cancelsBefore = 0 }: Command,
+): Predecessor | undefined {
+  if (cancelKey === undefined) return undefined;
+  const cancels = journal.filter(
+    ({ message }) => message.type === MessageType.Signal && message.index === CANCEL_SIGNAL,
+  );
+  const hasReceivedCancel = cancelsBefore >= Math.max(1, cancels.length);
+  return { key: cancelKey.key, events: cancelKey.events, hasReceivedCancel, ...(scope && { scope }) };
+}
+
+/** `startedBy` is the event that starts the invocation, if any. */
+export function cancelKeyFor(
+  state: ModelState,
+  target: Target,
+  group: string | undefined,
+  predecessor?: Predecessor,
+  startedBy?: ModelEvent,
+): CancelKey | undefined {
+  const names = cancelOnOf(state, target);
+  const sharedCutoff = (name: string) =>
+    name === startedBy?.name ? undefined : predecessor?.events.find((each) => each.name === name);
+  const key = [target.key, startedBy?.key, group, names.some(sharedCutoff) ? predecessor?.key : ""].find(
+    Boolean,
+  );
+  if (key === undefined || names.length === 0) return undefined;
+  const isSuccessor =
+    predecessor?.hasReceivedCancel === false && predecessor.key === key && predecessor.scope === target.scope;
+  const partition = state.placement?.partition ?? 0;
+  const now: Cutoff = {
+    after: state.eventPosition,
+    ...(partition > 0 && { origin: [partition, state.timersSet + 1] }),
+  };
+  return {
+    key,
+    events: names.map((name) => (isSuccessor ? sharedCutoff(name) : undefined) ?? { name, ...now }),
+  };
+}
+
+export function hasCancelEvent(
+  state: ModelState,
+  { target, cancelKey }: Pick<ModelInvocation, "target" | "cancelKey">,
+): boolean {
+  if (cancelKey === undefined) return false;
+  const { key, events, appliedUpTo = 0 } = cancelKey;
+  return state.events
+    .filter(
+      (event) => event.key === key && event.scope === (target.scope ?? "") && event.position > appliedUpTo,
+    )
+    .some((event) => events.some((cutoff) => cutoff.name === event.name && follows(event, cutoff)));
+}
+
+function follows(
+  { position, origin: [partition, sequence] = [-1, 0] }: ModelEvent,
+  { after, origin }: Cutoff,
+): boolean {
+  return position > after && (origin?.[0] !== partition || sequence >= origin[1]);
+}
