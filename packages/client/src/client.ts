@@ -30,6 +30,7 @@ import {
   type OutputOfRef,
   type SendResponse,
   type OptionNames,
+  warnOfWorkflowReplace,
 } from "@holdfast/protocol";
 
 import { defaultFetch } from "#default-fetch";
@@ -173,6 +174,7 @@ export class Client {
   ): Promise<OutputOfRef<Ref>> {
     const { segments, input, options } = addressOf<CallOptions>(handler, args);
     warnOfUnknownOptions(options, CALL_OPTIONS, "call");
+    warnOfWorkflowReplace(handler, options);
     const value = await this.#transport.value(
       callPath("call", segments, options),
       requestOf(this.#transport, handler, input, options),
@@ -192,6 +194,7 @@ export class Client {
   ): Promise<InvocationHandle<OutputOfRef<Ref>>> {
     const { segments, input, options } = addressOf<SendOptions>(handler, args);
     warnOfUnknownOptions(options, SEND_OPTIONS, "send");
+    warnOfWorkflowReplace(handler, options);
     const response = await this.#transport.json<SendResponse>(callPath("send", segments, options), {
       ...requestOf(this.#transport, handler, input, options),
       query: { delay: durationOption(options?.delay) },
@@ -219,6 +222,7 @@ export class Client {
     flow: FlowControl & QueueOptions = {},
   ): WorkflowHandle<Ref> {
     warnOfUnknownOptions(flow, FLOW_OPTIONS, "workflow");
+    warnOfWorkflowReplace(workflow, flow);
     return new WorkflowHandle(this.#transport, workflow, key, flow);
   }
 

@@ -97,3 +97,17 @@ export function durationOption(raw: string | number | null | undefined): string 
   if (raw === undefined || raw === null) return undefined;
   return typeof raw === "number" && Number.isFinite(raw) ? `${Math.ceil(raw)}ms` : String(raw);
 }
+
+/** Warns once per workflow that `singleton: "replace"` does not replace its run. */
+export function warnOfWorkflowReplace(
+  { service, kind }: { readonly service: string; readonly kind: string },
+  options: { readonly singleton?: unknown } | undefined,
+  warn: (message: string) => void = warnOnConsole,
+  recipient: object = warn,
+): void {
+  if (kind !== "run" || options?.singleton !== "replace") return;
+  const message =
+    `singleton: "replace" has no effect on the workflow "${service}", because a workflow runs once per key. ` +
+    "Use an object, or a service with the option group.";
+  if (isFirstWarning(recipient, message)) warn(message);
+}

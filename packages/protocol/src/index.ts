@@ -520,6 +520,7 @@ export {
   idempotencyKeyOption,
   READ_STREAM_OPTIONS,
   STREAM_TOKEN_OPTIONS,
+  warnOfWorkflowReplace,
 } from "./client-options.ts";
 export {
   expectedNumber,

@@ -1,6 +1,6 @@
 /** The arguments and options that `call` and `send` share. */
 import type { Client } from "@holdfast/client";
-import { flowOf, flowProblem, type FlowControl } from "@holdfast/protocol";
+import { flowOf, flowProblem, type FlowControl, warnOfWorkflowReplace } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
 import type { ArgumentSpec, Context, OptionSpecs } from "../command.ts";
@@ -44,7 +44,7 @@ export function callOptions(verb: "call" | "send") {
 
 /** Parses the target, input and options of a call. `given` holds the options for the client's `call` or `send`. */
 export async function readCall(
-  { args, options, environment }: Context<ReturnType<typeof callOptions>>,
+  { args, options, environment, out }: Context<ReturnType<typeof callOptions>>,
   { admin }: Client,
 ) {
   const isRaw = options.raw === true;
@@ -61,6 +61,13 @@ export async function readCall(
   const hint =
     "If the handler is not written in JavaScript, add --raw --header content-type:application/json.";
   if (!isRaw) await checkLargeIntegers(input, "input", { admin, service: target.ref.service, hint });
+  if (given.singleton === "replace" && target.keyArgs.length > 0) {
+    // The call itself does not need the admin API, and the server logs the same warning.
+    const { service, handler } = target.ref;
+    const known = await admin.services.get(service).catch(() => undefined);
+    const kind = known?.handlers.find(({ name }) => name === handler)?.kind ?? "";
+    warnOfWorkflowReplace({ service, kind }, given, (message) => out.note(message));
+  }
   return { target, input, given };
 }
 

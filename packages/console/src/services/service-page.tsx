@@ -190,6 +190,7 @@ function optionsOf(handler: HandlerInfo): readonly Fact[] {
   const { on, batch } = handler;
   return [
     ["Events", on?.join(", ")],
+    ["Cancelled by", handler.cancelOn?.join(", ")],
     ["Batches", batch && `up to ${counted(batch.size, "event")} within ${formatDuration(batch.withinMs)}`],
     ["Timeout", handler.timeoutMs === undefined ? undefined : formatDuration(handler.timeoutMs)],
     ["Failure handler", handler.onFailure],

@@ -117,6 +117,8 @@ export type HandlerInfo = Omit<HandlerDurations, "workflowRetentionMs"> & {
   readonly idempotencyHeader?: string;
   /** The names of the events that start the handler. */
   readonly on?: readonly string[];
+  /** The names of the events that cancel the handler's invocations. */
+  readonly cancelOn?: readonly string[];
   readonly batch?: BatchRule;
   readonly outputSchema?: unknown;
   readonly promises?: Readonly<Record<string, unknown>>;

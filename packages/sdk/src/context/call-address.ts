@@ -9,6 +9,7 @@ import {
 } from "@holdfast/protocol";
 
 import { UsageError } from "../errors.ts";
+import { checkSingleton } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
 import { optionalText, requireReference, textFrom } from "./arguments.ts";
 import { withRecordedDurations } from "./recorded-durations.ts";
@@ -44,7 +45,7 @@ export function addressOf<Options extends FlowControl & QueueOptions>(
   if (kind === "plain" || keyOf !== undefined) {
     const [input, options] = args as readonly [unknown, Options?];
     const key = keyOf === undefined ? "" : textFrom(keyOf(input), `The key of ${service}`);
-    return { service, handler: name, key, flow: flowOfCall(session, options), input, options };
+    return { service, handler: name, key, flow: flowOfCall(session, handler, options), input, options };
   }
   const [key, input, options] = args as readonly [unknown, unknown, Options?];
   if (typeof key !== "string" || key === "") {
@@ -56,7 +57,7 @@ export function addressOf<Options extends FlowControl & QueueOptions>(
     service,
     handler: name,
     key: key.toWellFormed(),
-    flow: flowOfCall(session, options),
+    flow: flowOfCall(session, handler, options),
     input,
     options,
   };
@@ -64,8 +65,10 @@ export function addressOf<Options extends FlowControl & QueueOptions>(
 
 function flowOfCall(
   session: Session,
+  handler: AnyHandlerRef,
   options: (FlowControl & QueueOptions) | undefined,
 ): CallAddress<unknown>["flow"] {
+  checkSingleton(session, handler, options);
   const queueing = readQueueOptions(withRecordedDurations(session, options));
   if (typeof queueing === "string") throw new UsageError(`${queueing}.`);
   return queueing === undefined ? requireFlow(options) : { ...requireFlow(options), queueing };

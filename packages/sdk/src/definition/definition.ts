@@ -19,7 +19,7 @@ import {
 import { shown } from "../errors.ts";
 import type { SchemaRecord, StandardSchema } from "../standard-schema.ts";
 import { certainSchemaOf } from "./certain-schema.ts";
-import { subscriptionOf, type BatchOptions, type Subscription } from "./event.ts";
+import { eventsIn, subscriptionOf, type BatchOptions, type Subscription } from "./event.ts";
 import { failureManifest } from "./failure-options.ts";
 import type { AnyHandler, AnySharedHandler, HandlerSchedule } from "./handler.ts";
 import { jsonSchemaOf } from "./json-schema.ts";
@@ -53,6 +53,8 @@ export interface DefinedHandler {
   readonly output: StandardSchema | undefined;
   readonly tags: TagsFunction | undefined;
   readonly subscription: Subscription | undefined;
+  /** The names of the events that cancel its invocations. */
+  readonly cancelOn: readonly string[];
   /** The durable promises of the handler's workflow. */
   readonly promises: SchemaRecord | undefined;
   /** The names that the handler's own source passes to `ctx.since`. */
@@ -130,6 +132,7 @@ export function defineHandler(
     output: requireSchema(spec.output, `output of ${what}`),
     tags,
     subscription: subscriptionOf(what, place.kind, spec, isRaw(input)),
+    cancelOn: eventsIn(spec, "cancelOn", what).map((event) => event.name),
     promises: place.promises,
     since: sinceNamesIn(called),
     run: called,
@@ -211,7 +214,7 @@ export function definitionsIn(servables: readonly Servable[]): readonly Definiti
 
 export function serviceManifest(definition: Definition): ServiceManifest {
   const { documentation, metadata } = definition.options;
-  const misplaced = ["schedule", "verify", "idempotencyHeader", "on", "batch"].find(
+  const misplaced = ["schedule", "verify", "idempotencyHeader", "on", "cancelOn", "batch"].find(
     (name) => name in definition.options,
   );
   if (misplaced !== undefined)
@@ -250,6 +253,7 @@ function handlerManifest(handler: DefinedHandler, service: Definition): HandlerM
     ...(schedules.length === 0 ? {} : { schedules }),
     ...(subscription === undefined ? {} : { on: subscription.events.map(({ name }) => name) }),
     ...(subscription?.batch === undefined ? {} : { batch: subscription.batch }),
+    ...(handler.cancelOn.length === 0 ? {} : { cancelOn: handler.cancelOn }),
     ...(handler.since.length === 0 ? {} : { since: handler.since }),
     ...(handler.tags === undefined
       ? {}

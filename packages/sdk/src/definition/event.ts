@@ -70,6 +70,17 @@ export function requireEvent(given: unknown, what: string): EventDefinition {
   throw new UsageError(`${what} requires the result of event(), but got ${shown(given)}.`);
 }
 
+/** Returns the events in an option of the handler `what`. */
+export function eventsIn(
+  spec: { readonly on?: unknown; readonly cancelOn?: unknown },
+  option: "on" | "cancelOn",
+  what: string,
+): EventDefinition[] {
+  // An option that is present but undefined is usually an event that a circular import has not defined yet.
+  if (!(option in spec)) return [];
+  return [spec[option]].flat().map((each) => requireEvent(each, `The option ${option} of ${what}`));
+}
+
 /** Validates the `on` and `batch` options of the handler `what`. Returns undefined if it subscribes to nothing. */
 export function subscriptionOf(
   what: string,
@@ -77,9 +88,7 @@ export function subscriptionOf(
   spec: { readonly on?: unknown; readonly batch?: BatchOptions; readonly verify?: unknown },
   isRaw: boolean,
 ): Subscription | undefined {
-  // An option that is present but undefined is usually an event that a circular import has not defined yet.
-  const events =
-    "on" in spec ? [spec.on].flat().map((each) => requireEvent(each, `The option on of ${what}`)) : [];
+  const events = eventsIn(spec, "on", what);
   if (events.length > 0 && spec.verify !== undefined)
     throw new UsageError(`${what} cannot have both verify and on, because an event has no signature.`);
   if (events.length > 0 && isRaw)

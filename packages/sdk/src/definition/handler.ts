@@ -45,6 +45,13 @@ export interface HandlerSpec<CallerInput, Input, Output, CallerOutput>
    * @example handler({ on: paid }, (ctx, payment) => ctx.run("receipt", () => sendReceipt(payment)))
    */
   readonly on?: EventRef<unknown, Input> | ReadonlyArray<EventRef<unknown, Input>>;
+  /**
+   * An event of this kind cancels the handler's earlier invocations that have the event's key. An invocation's key is its
+   * object or workflow key, or else the key of its starting event, or else its `group`.
+   *
+   * @example handler({ on: syncRequested, cancelOn: uninstalled }, syncPage)
+   */
+  readonly cancelOn?: EventRef | readonly EventRef[];
 }
 
 /** The payload of an event. For a union of events, the union of their payloads. */
@@ -53,6 +60,8 @@ type PayloadOf<On extends EventRef> = NonNullable<On["~types"]>["value"];
 /** The options of a handler whose input is an array of event payloads. */
 export interface BatchHandlerSpec<On extends EventRef> extends ExecutionOptions {
   readonly on: On | readonly On[];
+  /** An event of this kind discards the waiting events with its key, and cancels the batches that have only that key. */
+  readonly cancelOn?: EventRef | readonly EventRef[];
   /**
    * Collects events into one invocation. An object has a separate batch for each key.
    *

@@ -46,6 +46,7 @@ export const HANDLER_OPTIONS: OptionNames<
   tags: true,
   schedule: true,
   on: true,
+  cancelOn: true,
   batch: BATCH,
   verify: true,
   idempotencyHeader: true,

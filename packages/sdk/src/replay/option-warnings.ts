@@ -3,6 +3,9 @@ import {
   warnOfUnknownOptions,
   type OptionNames,
   type StartMessage,
+  warnOfWorkflowReplace,
+  type AnyHandlerRef,
+  type QueueOptions,
 } from "@holdfast/protocol";
 
 import type { Environment } from "./environment.ts";
@@ -25,6 +28,15 @@ export function checkOptionNames(
     (message) => logWarning(attempt, message),
     attempt.environment.log,
   );
+}
+
+export function checkSingleton(
+  attempt: Attempt,
+  handler: AnyHandlerRef,
+  options: QueueOptions | undefined,
+): void {
+  if (options?.singleton === undefined) return;
+  warnOfWorkflowReplace(handler, options, (message) => logWarning(attempt, message), attempt.environment.log);
 }
 
 /**

@@ -187,6 +187,7 @@ export class TestEngine extends LocalClient {
       onFailed: (reason) => {
         throw reason;
       },
+      onOptionWarning: printWarning,
       onWarning: (message) => {
         throw new Error(message);
       },

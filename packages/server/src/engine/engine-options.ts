@@ -84,6 +84,8 @@ export type EngineOptions = {
   /** Called when the engine has failed. The process must exit, or the embedding program must discard the engine. */
   readonly onFailed: (reason: Error) => void;
   readonly onWarning: (message: string) => void;
+  /** Receives the warnings about call options that have no effect. Defaults to `onWarning`. */
+  readonly onOptionWarning?: (message: string) => void;
 };
 
 /** The external dependencies of an engine, other than its clock, log and store. */

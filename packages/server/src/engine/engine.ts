@@ -19,6 +19,7 @@ import {
   type EndpointManifest,
   type HandlerEndpoint,
   type Result,
+  warnOfWorkflowReplace,
 } from "@holdfast/protocol";
 import type { CheckpointStore, LogBatch } from "@holdfast/storage";
 
@@ -67,6 +68,7 @@ import {
   measureSchedules,
   measureWaiting,
 } from "./measure.ts";
+import { warnOfMissingKey } from "./missing-key-warning.ts";
 import type { PartitionCalls } from "./partition-calls.ts";
 import { SpareTime } from "./spare-time.ts";
 
@@ -160,6 +162,8 @@ export class Engine implements EngineAccess {
       expire: (ids, budget) => processor.propose({ kind: "expire", ids, budget }),
       checkpoint: () => processor.checkpoint(),
     });
+    processor.meters.onAccepted = (row) =>
+      warnOfMissingKey(processor.tables, row, options.onOptionWarning ?? options.onWarning);
     processor.meters.onCompleting = (row) => this.#retention.noteCompletion(row);
   }
 
@@ -254,12 +258,19 @@ export class Engine implements EngineAccess {
   }
 
   propose(body: RecordBody, documents?: readonly DocumentChange[]): Promise<Outcome> {
-    if (body.kind === "pause") this.#beforePause(body.id);
+    this.#beforeProposal(body);
     const { links } = this;
     let outcome = this.#processor.propose(body, documents);
     if (links !== undefined && isConfigurationRecord(body) && !("dryRun" in body && body.dryRun))
       outcome = outcome.then((own) => whenConfigured(links, own));
     return this.#tracer === undefined ? outcome : this.#tracer.proposing(body, outcome);
+  }
+
+  #beforeProposal(body: RecordBody): void {
+    if (body.kind === "pause") this.#beforePause(body.id);
+    if (body.kind !== "invoke") return;
+    const { onWarning, onOptionWarning = onWarning } = this.#options;
+    warnOfWorkflowReplace(body.target, body.extras?.queueing, onOptionWarning);
   }
 
   submit(
@@ -268,7 +279,7 @@ export class Engine implements EngineAccess {
     urgency?: Urgency,
     documents?: readonly DocumentChange[],
   ): void {
-    if (body.kind === "pause") this.#beforePause(body.id);
+    this.#beforeProposal(body);
     const tracer = this.#tracer;
     const told =
       tracer === undefined

@@ -4,7 +4,7 @@
  */
 
 import {
-  hasBegun,
+  isKeyFree,
   objectKeyOf,
   placeOf,
   runOf,
@@ -55,7 +55,7 @@ export function findEarlierAttempt(
   const holder = row ?? (record.target.kind === "run" ? runOf(tables, record.target) : undefined);
   // If an earlier attempt was cancelled or superseded before it started, reusing its key would undo that. An
   // invocation that is older than the request proves that no earlier attempt created one.
-  if (holder?.status === "completed" && !hasBegun(tables, holder))
+  if (holder !== undefined && isKeyFree(tables, holder))
     return holder.attempt === 0 && holder.createdAt >= since ? "unknown" : undefined;
   if (holder !== undefined) return row?.inputHash === record.inputHash ? row : undefined;
   if (mayHaveMoved(tables, since, { ...record.target, idempotencyKey: record.idempotencyKey }))

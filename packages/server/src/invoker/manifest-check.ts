@@ -159,9 +159,13 @@ function webhookProblem(owner: string, handler: Json): string | undefined {
   return `idempotencyHeader of ${owner} must be a lowercase header name`;
 }
 
-function subscriptionProblem(owner: string, { on = [], batch, kind }: Json): string | undefined {
-  if (!Array.isArray(on) || on.some((name) => typeof name !== "string" || !EVENT_NAME.test(name)))
-    return `"on" of ${owner} must be a list of event names`;
+function subscriptionProblem(
+  owner: string,
+  { on = [], cancelOn = [], batch, kind }: Json,
+): string | undefined {
+  for (const [option, names] of Object.entries({ on, cancelOn }))
+    if (!Array.isArray(names) || names.some((name) => typeof name !== "string" || !EVENT_NAME.test(name)))
+      return `"${option}" of ${owner} must be a list of event names`;
   if (batch === undefined) return undefined;
   const { size, withinMs } = isObject(batch) ? batch : {};
   const isCount = (value: unknown, min: number, max: number): boolean =>

@@ -141,6 +141,8 @@ export class HandlerMeters implements FoldWatcher {
   });
   /** Called while the record that completes an invocation is applied. It must not modify or retain the row. */
   onCompleting: ((row: Readonly<Invocation>) => void) | undefined;
+  /** Like `onCompleting`, for the record that creates an invocation. */
+  onAccepted: ((row: Readonly<Invocation>) => void) | undefined;
   readonly signal: ChangeSignal = new ChangeSignal();
   readonly #meters = new Map<string, Map<string, HandlerMeter>>();
   /** One meter per service for its handlers beyond `HANDLERS_MAX`. */
@@ -201,7 +203,9 @@ export class HandlerMeters implements FoldWatcher {
     this.signal.changing(row.createdAt);
     const meter = this.of(row.target);
     meter.byStatus[row.status] += 1;
-    if (this.#isLive) meter.accepted += 1;
+    if (!this.#isLive) return;
+    meter.accepted += 1;
+    this.onAccepted?.(row);
   }
 
   entering(row: Readonly<Invocation>, status: InvocationStatus): void {

@@ -6,7 +6,7 @@
  * safe to start it once the deployment, the settings, the queue or the row itself has changed.
  */
 
-import { hasBegun, runOf, type Invocation, type Tables } from "@holdfast/engine";
+import { isKeyFree, runOf, type Invocation, type Tables } from "@holdfast/engine";
 import { HoldfastError, type ErrorCode } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
@@ -85,7 +85,7 @@ export function keyOwner(engine: EngineAccess, row: RowTarget): KeyOwner | undef
   // A plain service takes no key, so a row that has one by mistake is still a duplicate of the keyless invocation.
   const owner = run?.target.handler === handler ? run : (byIdempotencyKey(key) ?? byIdempotencyKey(""));
   // An invocation that completed before its handler started has released its key.
-  if (owner === undefined || (owner.status === "completed" && !hasBegun(tables, owner))) return undefined;
+  if (owner === undefined || isKeyFree(tables, owner)) return undefined;
   return { id: owner.id, target: owner.target };
 }
 

@@ -55,6 +55,9 @@ function show(service: ServiceInfo, rules: readonly LimitRuleInfo[], ingressUrl:
       const batches = batch && `, in batches of up to ${batch.size} within ${formatDuration(batch.withinMs)}`;
       return [`Events of ${handler}`, on && on.join(", ") + (batches ?? "")] as const;
     }),
+    ...handlers.map(
+      ({ name: handler, cancelOn }) => [`Events that cancel ${handler}`, cancelOn?.join(", ")] as const,
+    ),
     ...rules.map((rule) =>
       rule.concurrency === 0 && !rule.disabled
         ? (["Pause", { text: pauseLine(rule), style: "yellow" }] as const)

@@ -88,6 +88,7 @@ function handlerInfo(engine: EngineAccess, row: ServiceRow, handler: HandlerMani
     ...(handler.verifies === true ? { verifies: true } : {}),
     ...(idempotencyHeader === undefined ? {} : { idempotencyHeader }),
     ...(handler.on === undefined ? {} : { on: handler.on }),
+    ...(handler.cancelOn === undefined ? {} : { cancelOn: handler.cancelOn }),
     ...(handler.batch === undefined ? {} : { batch: handler.batch }),
     ...(outputSchema === undefined ? {} : { outputSchema }),
     ...(promises === undefined ? {} : { promises }),

@@ -108,10 +108,12 @@ function lostSubscriptions(
   { history: { service, current }, target }: Leg,
 ): readonly string[] {
   return (serviceOn(tables, current, service)?.handlers ?? []).flatMap(
-    ({ name: handler, on = [], batch }) => {
+    ({ name: handler, on = [], cancelOn = [], batch }) => {
       const then = handlerOn(tables, target, { service, handler });
       const lost = on.filter((event) => then?.on?.includes(event) !== true);
+      const ignored = cancelOn.filter((event) => then?.cancelOn?.includes(event) !== true);
       return [
+        ...(ignored.length === 0 ? [] : [`have cancelOn for ${listOf(ignored)}`]),
         ...(lost.length === 0 ? [] : [`subscribe to ${listOf(lost)}`]),
         ...(batch !== undefined && then !== undefined && then.batch === undefined ? ["accept batches"] : []),
       ].map((what) => `${service}/${handler} does not ${what} on ${target.info.name}.`);
