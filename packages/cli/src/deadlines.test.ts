@@ -18,7 +18,7 @@ async function setUp(t, options = {}) {
     t.after(() => endpoint.close());
     await client.admin.deployments.register({ url: endpoint.url, ...request });
   };
-  const variables = { HOLDFAST_ADMIN_URL: server.adminUrl, HOLDFAST_URL: server.ingressUrl };
+  const variables = { HOLDFAST_ADMIN_URL: server.adminUrl };
   const cli = async (...args) => (await runHere(args, { variables })).stdout;
   const seen = [];
   return { server, client, deploy, cli, seen, report: (_ctx, failed) => void seen.push(failed) };
@@ -64,8 +64,29 @@ test("a timeout counts as a failure, and a bulk restart includes it", async (t) 
   const { endedBy, failure } = await client.admin.invocations.get(error.invocationId);
   assert.deepEqual([endedBy, failure.cancelReason], [undefined, "timeout"]);
   assert.match(await (await fetch(`${server.adminUrl}/metrics`)).text(), /handler="wait".*="failed"} 1/);
+  const cancelled = await client.send(app.wait);
+  await until(async () => (await client.admin.invocations.get(cancelled.invocationId)).journalEntries > 1);
+  await client.admin.invocations.cancel(cancelled.invocationId);
+  await assert.rejects(cancelled.attach());
+  const { items } = await (await fetch(`${server.adminUrl}/invocations/failures`)).json();
+  assert.deepEqual(items.map(({ message, byRequest }) => `${message} ${byRequest}`).sort(), [
+    "Cancelled true",
+    "Timed out: Cancelled undefined",
+  ]);
   await cli("invocations", "restart", "--service", "app", "--from", "failed", "--yes");
   assert.ok((await client.admin.invocations.get(error.invocationId)).restartedAs);
+  const sent = await cli(
+    "send",
+    "app/wait",
+    "--cancel-after",
+    "1h",
+    "--json",
+    "--ingress-url",
+    server.ingressUrl,
+  );
+  assert.deepEqual((await client.admin.invocations.get(JSON.parse(sent).invocationId)).queue, {
+    timeout: "1h",
+  });
 });
 
 test("a failure handler in another deployment decrypts the input, and never receives unencrypted input", async (t) => {

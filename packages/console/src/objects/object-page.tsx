@@ -155,6 +155,7 @@ function Caller({ of: { invokedBy } }: { readonly of: InvocationSummary }): JSX.
   if (invokedBy?.kind === "schedule") return <>called by schedule {invokedBy.name}</>;
   if (invokedBy?.kind === "subscription") return <>called from Kafka topic {invokedBy.topic}</>;
   if (invokedBy?.kind === "event") return <>started by event {invokedBy.name}</>;
+  if (invokedBy?.kind === "failure") return <>started by a failure</>;
   if (invokedBy?.kind === "outbox") return <>called from the outbox</>;
   if (invokedBy?.kind !== "invocation") return <>called by an external client</>;
   return (

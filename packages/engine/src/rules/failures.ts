@@ -16,7 +16,7 @@ import {
 import { hashText } from "../hash.ts";
 import type { Invocation, InvocationEvent, InvocationStatus, JournalEntry } from "../rows.ts";
 import { ENGINE_CRASHED, ENGINE_RESTARTED } from "./attempt-end.ts";
-import { endedByRequest } from "./ended-by-request.ts";
+import { endedByRequest, hasTimedOut } from "./ended-by-request.ts";
 
 export type FailureSeen = {
   readonly message: string;
@@ -100,7 +100,8 @@ function wholeFailure(
     if (result.kind !== "failure") return undefined;
     const { message } = result.failure;
     return {
-      message: bareFailureMessage(result.failure),
+      // A timeout has the message of a requested cancellation, but must not share its group.
+      message: (hasTimedOut(row) ? "Timed out: " : "") + bareFailureMessage(result.failure),
       where: whereItEnded(row, message, newestFirst),
       at,
       ...(endedByRequest(row) ? { byRequest: true } : {}),

@@ -121,6 +121,19 @@ test("a deadline does not interrupt an undo step or replace the failure", async 
   assert.equal(executions, 2);
 });
 
+test("a killed caller leaves no timer of its calls behind", async () => {
+  const flow = service("flow", {
+    go: (ctx) =>
+      Promise.all(Array.from({ length: 600 }, () => ctx.call(jobs.wait, "k", undefined, { timeout: "1h" }))),
+  });
+  await using engine = await createTestEngine({ services: [flow, jobs], log });
+  const run = await engine.send(flow.go);
+  await engine.settle();
+  await run.act("kill");
+  await engine.advance("1m");
+  assert.deepEqual([...engine.engine.tables.timers.all()], []);
+});
+
 test("a deadline ends a paused invocation", async () => {
   await using run = await start((ctx) => ctx.run("charge", () => assert.fail("down")), {
     timeout: "10m",
