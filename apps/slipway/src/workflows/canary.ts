@@ -6,7 +6,7 @@
  * the row first, so a step that reruns continues where the row left off.
  */
 
-import { TerminalError, type Context } from "@holdfast/sdk";
+import { CancelledError, TerminalError, type Context } from "@holdfast/sdk";
 
 import { interrupted } from "../database/activate.ts";
 import { readCanary, runningCanary, writeCanary } from "../database/canaries.ts";
@@ -132,10 +132,13 @@ export async function withdrawCanary(
   error: unknown,
 ): Promise<unknown> {
   // The row decides the outcome, because a rollback or an abort can be committed after the step was interrupted.
-  const failure = await ctx.run("withdraw canary", () => withdraw(machine, deployment));
-  await shownStep(ctx, machine, { deployment, name: "drain", describe: String }, ({ signal }) =>
-    drain(machine, deployment, failure, signal),
-  );
+  const failure = await ctx.cleanup((c) => c.run("withdraw canary", () => withdraw(machine, deployment)));
+  const drainStep = (c: Context): Promise<string> =>
+    shownStep(c, machine, { deployment, name: "drain", describe: String }, ({ signal }) =>
+      drain(machine, deployment, failure, signal),
+    );
+  // A cancellation that ends the rollout drains the canary. A cancellation after the rollout has ended skips the drain.
+  await (error instanceof CancelledError ? ctx.cleanup(drainStep) : drainStep(ctx));
   return failure === null ? error : errorOf(failure);
 }
 

@@ -64,7 +64,12 @@ const uploadedTree = z.object({ digest: z.string(), files: z.number(), bytes: z.
 export function defineDeployment(machine: Machine) {
   return workflow(
     "deployment",
-    { input: deployRequest, key: ({ deployment }) => deployment, promises: { uploaded: uploadedTree } },
+    {
+      input: deployRequest,
+      key: ({ deployment }) => deployment,
+      promises: { uploaded: uploadedTree },
+      cancellation: "strict",
+    },
     async (ctx, { deployment }): Promise<DeployResult> => {
       let entered: string | undefined;
       try {
@@ -106,7 +111,7 @@ export function defineDeployment(machine: Machine) {
         const previous = from === undefined || from === deployment ? {} : { previous: from };
         return { deployment, host, artifact, outcome: outcome === "held" ? "held" : "live", ...previous };
       } catch (error) {
-        await ctx.run("give up", () => giveUp(machine, deployment, failureOf(error)));
+        await ctx.cleanup((c) => c.run("give up", () => giveUp(machine, deployment, failureOf(error))));
         throw error;
       } finally {
         if (entered !== undefined) await finishRequest(ctx, machine, entered, deployment);

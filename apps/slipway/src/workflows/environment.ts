@@ -22,6 +22,7 @@ import { deleteDeployment, deletePreview, endPreview, isWorkedOn } from "./previ
 import { retirementStop, type StoppedBy } from "./references.ts";
 import { hasToEndFirst, lacksCapacity, untilAbandonedStopped, untilStopped } from "./regions.ts";
 import { untilSwitched } from "./switch-completion.ts";
+import { uninterruptible } from "./uninterruptible.ts";
 
 /**
  * How long a version's remaining requests may take while traffic is held for the next version. This can be short, because
@@ -59,20 +60,24 @@ interface View {
  * environment.
  */
 export function defineEnvironment(machine: Machine) {
-  return object("environment", {
+  const options = { cancellation: "strict" } as const;
+  return object("environment", options, {
     /** Switches the environment's traffic to a deployment, starting the deployment first if it is not running. */
     activate: async (ctx, request: ActivationRequest): Promise<Activation> => {
       const claim = { environment: ctx.key, request };
       for (let starts = 0; ; starts++) {
         const view = await ctx.run("look", () => look(machine, claim));
         if (!view.isUp || view.ending !== undefined) await replace(ctx, machine, claim, view);
-        const activation = await switchTraffic(ctx, machine, request).catch((error: unknown) =>
-          abandon(ctx, machine, claim, view, error),
-        );
-        if (activation.outcome !== "not running") {
-          await retire(ctx, machine, request, activation);
-          return activation;
-        }
+        // A cancelled step does not report whether it committed the switch, so the step must not be interrupted. The switch's
+        // transaction rejects a request that a user has cancelled.
+        const activation = await ctx.cleanup(async (c) => {
+          const result = await switchTraffic(c, machine, request).catch((error: unknown) =>
+            abandon(c, machine, claim, view, error),
+          );
+          await retire(c, machine, request, result);
+          return result;
+        });
+        if (activation.outcome !== "not running") return activation;
         if (starts === STARTS_MAX) return abandon(ctx, machine, claim, view, unstable(request.deployment));
       }
     },
@@ -81,15 +86,15 @@ export function defineEnvironment(machine: Machine) {
      * Stops the live deployment. After an "idle" stop, the next client request restarts the deployment. After a stop by a
      * user, clients get an offline page until a user starts the deployment again.
      */
-    stop: async (ctx, by: StoppedBy): Promise<void> => {
+    stop: uninterruptible(async (ctx, by: StoppedBy): Promise<void> => {
       const live = await ctx.run("close", () => closeEnvironment(machine, ctx.key, by));
       if (live === null) return;
       await lastRequests(ctx, machine, live, DRAIN_BEFORE_STOP);
       await ctx.run("stop", () => stopLive(machine, ctx.key, live));
-    },
+    }),
 
     /** Stops a preview and deletes all its data. Deployments that are created for the preview during the removal are kept. */
-    remove: async (ctx, actor: string): Promise<void> => {
+    remove: uninterruptible(async (ctx, actor: string): Promise<void> => {
       const { deployments, calls } = await ctx.run("end", () => endPreview(machine, ctx.key, actor));
       for (const call of calls) ctx.cancel(call);
       // Wait for the deployment workflows to finish, because a running workflow still writes to its deployment's row.
@@ -98,18 +103,18 @@ export function defineEnvironment(machine: Machine) {
         await ctx.run(`delete ${deployment}`, () => deleteDeployment(machine, deployment));
       const isGone = await ctx.run("delete rows", () => deletePreview(machine, ctx.key, deployments));
       if (isGone) await ctx.run("delete files", () => machine.workspace.removeFiles(ctx.key));
-    },
+    }),
 
     /**
      * Recovers from an interrupted replacement, such as one that an operator killed. Restarts the live version and resumes
      * its traffic.
      */
-    settle: async (ctx): Promise<void> => {
+    settle: uninterruptible(async (ctx): Promise<void> => {
       const { live, halfway } = await ctx.run("look", () => interruptedIn(machine, ctx.key));
       for (const deployment of halfway)
         await ctx.run(`give up ${deployment}`, () => giveUp(machine, deployment, CUT_OFF));
       if (live !== null) await revive(ctx, machine, live);
-    },
+    }),
   });
 }
 
@@ -234,8 +239,10 @@ async function abandon(
   error: unknown,
 ): Promise<never> {
   if (claim.request.isCanary === true && ending === undefined && isInterruption(error)) throw error;
-  await ctx.run(`give up ${claim.request.deployment}`, () => standDown(machine, claim, error));
-  if (ending !== undefined) await revive(ctx, machine, ending);
+  await ctx.cleanup(async (c) => {
+    await c.run(`give up ${claim.request.deployment}`, () => standDown(machine, claim, error));
+    if (ending !== undefined) await revive(c, machine, ending);
+  });
   throw error;
 }
 

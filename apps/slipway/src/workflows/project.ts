@@ -9,6 +9,7 @@ import { RUNNING, UNDER_WAY } from "../model/deployment-status.ts";
 import type { Machine } from "./machine.ts";
 import { deleteDeployment } from "./preview.ts";
 import { environmentActivate, projectPurge } from "./references.ts";
+import { uninterruptible } from "./uninterruptible.ts";
 
 /**
  * How early a purge call can arrive and still be carried out, in milliseconds on the machine's clock. If the call arrives
@@ -36,9 +37,10 @@ export type DeletionOutcome =
  */
 export function defineProject(machine: Machine) {
   const { database, desired, clock } = machine;
-  return object("project", {
+  const options = { cancellation: "strict" } as const;
+  return object("project", options, {
     /** Takes the project offline and schedules its deletion. */
-    delete: async (ctx, request: DeletionRequest): Promise<DeletionOutcome> => {
+    delete: uninterruptible(async (ctx, request: DeletionRequest): Promise<DeletionOutcome> => {
       const outcome = await ctx.run("schedule", async () => {
         const scheduled = await database.change((change) => schedule(change, ctx.key, request, clock.now()));
         await desired.apply();
@@ -49,10 +51,10 @@ export function defineProject(machine: Machine) {
       const purge = await ctx.send(projectPurge, ctx.key, outcome.id, { delay, id: outcome.id });
       await ctx.run("note the call", () => noteCall(machine, outcome.id, purge.invocationId));
       return outcome;
-    },
+    }),
 
     /** Cancels the scheduled deletion. Returns false if there is none, or if it is too late. */
-    restore: async (ctx, actor: string): Promise<boolean> => {
+    restore: uninterruptible(async (ctx, actor: string): Promise<boolean> => {
       const restored = await ctx.run("restore", async () => {
         const found = await database.change((change) => restore(change, ctx.key, actor, clock.now()));
         await desired.apply();
@@ -63,10 +65,10 @@ export function defineProject(machine: Machine) {
       for (const { environment, live } of restored.stopped)
         await wake(ctx, environment, live, restored.id, actor);
       return true;
-    },
+    }),
 
     /** Deletes everything that belongs to the project. Each step is idempotent, and the rows are deleted last. */
-    purge: async (ctx, deletion: string): Promise<void> => {
+    purge: uninterruptible(async (ctx, deletion: string): Promise<void> => {
       const deployments = await ctx.run("begin", () =>
         database.change((change) => beginPurge(change, ctx.key, deletion, clock.now())),
       );
@@ -79,7 +81,7 @@ export function defineProject(machine: Machine) {
         await database.change((change) => deleteRows(change, ctx.key, deletion));
         await desired.apply();
       });
-    },
+    }),
   });
 }
 

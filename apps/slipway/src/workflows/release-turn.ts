@@ -58,7 +58,7 @@ export async function inReleaseTurn(
     });
   } catch (error) {
     // A cancelled step throws before its function has returned, so wait for the command to exit.
-    await ctx.run("wait for the release command to stop", async () => void (await running));
+    await ctx.cleanup((c) => c.run("wait for the release command to stop", async () => void (await running)));
     throw error;
   }
   await ctx.run("end release turn", () =>

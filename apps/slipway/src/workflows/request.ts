@@ -24,9 +24,12 @@ const input = z.object({ id: z.string() });
 export function defineRequest(machine: Machine) {
   return workflow(
     "request",
-    { input, key: ({ id }) => id },
+    { input, key: ({ id }) => id, cancellation: "strict" },
     async (ctx, { id }): Promise<Activation | null> => {
-      const row = await ctx.run("read", async () => (await findRequest(machine.database.read, id)) ?? null);
+      // A cancelled request also needs its row, for `finishRequest`.
+      const row = await ctx.cleanup((c) =>
+        c.run("read", async () => (await findRequest(machine.database.read, id)) ?? null),
+      );
       if (row === null) return null;
       const { environmentId: environment, kind, deploymentId, actor, reason } = row;
       try {
@@ -197,7 +200,7 @@ async function stopInstances(
   const cause = hasTraffic
     ? await withdrawCanary(ctx, machine, claim, error).catch((cancellation: unknown) => cancellation)
     : error;
-  await ctx.run("stand down", () => standDown(machine, claim, cause));
+  await ctx.cleanup((c) => c.run("stand down", () => standDown(machine, claim, cause)));
   throw cause;
 }
 
@@ -211,16 +214,18 @@ export async function finishRequest(
   environment: string,
   id: string,
 ): Promise<void> {
-  const isHeld = await ctx.run("finish", () =>
-    database.change(async (change) => {
-      await deleteRequest(change, id, clock.now());
-      const row = await change
-        .selectFrom("environment")
-        .select(["replacingId", "isHandingOver"])
-        .where("id", "=", environment)
-        .executeTakeFirst();
-      return row !== undefined && (row.replacingId !== null || row.isHandingOver === 1);
-    }),
-  );
-  if (isHeld) await ctx.send(environmentSettle, environment);
+  await ctx.cleanup(async (c) => {
+    const isHeld = await c.run("finish", () =>
+      database.change(async (change) => {
+        await deleteRequest(change, id, clock.now());
+        const row = await change
+          .selectFrom("environment")
+          .select(["replacingId", "isHandingOver"])
+          .where("id", "=", environment)
+          .executeTakeFirst();
+        return row !== undefined && (row.replacingId !== null || row.isHandingOver === 1);
+      }),
+    );
+    if (isHeld) await c.send(environmentSettle, environment);
+  });
 }

@@ -8,7 +8,8 @@ import type { Retirement } from "./references.ts";
 /** Stops a deployment that has been replaced. It can be restarted from its artifact. */
 export function defineRetirement(machine: Machine) {
   const { database, desired, clock } = machine;
-  return service("retirement", {
+  const options = { cancellation: "strict" } as const;
+  return service("retirement", options, {
     stop: async (ctx, { deployment, activation }: Retirement): Promise<void> => {
       const isDue = await ctx.run("is it due", () => isStillReplaced(machine, deployment, activation));
       if (!isDue) return;
