@@ -162,7 +162,7 @@ export interface Context {
    *
    * @example const song = await ctx.race([ctx.signal("song"), ctx.signal("stop").then(() => undefined)]);
    */
-  race<Items extends ReadonlyArray<PromiseLike<unknown>> | []>(
+  race<Items extends ReadonlyArray<{ readonly then: unknown }> | []>(
     items: Items,
     options?: RaceOptions,
   ): Promise<Awaited<Items[number]>>;
