@@ -7,7 +7,7 @@
  * Other chunks are journal commands, so their order must not depend on how the AI SDK's streams interleave. They wait in
  * `#pending` until a step starts or settles.
  */
-import { CancelledError, type Context, type List, type StepContext, type StreamWriter } from "@holdfast/sdk";
+import { CancelledError, type ObjectContext, type StepContext, type StreamWriter } from "@holdfast/sdk";
 import {
   isToolUIPart,
   toUIMessageChunk,
@@ -18,6 +18,7 @@ import {
 } from "ai";
 
 import { applyChunks } from "./apply-chunks.ts";
+import { CALLS } from "./chat-state.ts";
 import type { Observer, ToolCall } from "./durable.ts";
 import { closeTools } from "./history.ts";
 import { shrink } from "./message-size.ts";
@@ -41,7 +42,7 @@ const executions = new Map<string, Execution>();
 const EXECUTIONS_MAX = 1_000;
 
 export class Answer implements Observer {
-  readonly #ctx: Context;
+  #ctx: ObjectContext;
   readonly #stream: string;
   readonly #tools: ToolSet;
   /** The message before this invocation. */
@@ -50,16 +51,13 @@ export class Answer implements Observer {
   #pending: UIMessageChunk[] = [];
   /** The chunks that `beforeTool` and `afterTool` have written since the last model step, by type and call ID. */
   readonly #written = new Map<string, UIMessageChunk>();
-  /** Records the tool calls, in case this invocation cannot store its message. */
-  readonly #calls: List<UIMessageChunk>;
-  /** True until `#calls` has the start of the current step. */
+  /** True until the list `CALLS` has the start of the current step. */
   #isStepNew = false;
   #hasCalledModel = false;
   #isInModelStep = false;
   #modelSteps = 0;
 
-  constructor(ctx: Context, stream: string, tools: ToolSet, base: UIMessage, calls: List<UIMessageChunk>) {
-    this.#calls = calls;
+  constructor(ctx: ObjectContext, stream: string, tools: ToolSet, base: UIMessage) {
     this.#ctx = ctx;
     this.#stream = stream;
     this.#tools = tools;
@@ -153,8 +151,9 @@ export class Answer implements Observer {
     return applyChunks(this.#base, this.#chunks);
   }
 
-  /** Returns the message of an answer that was stopped or has failed. */
-  async interrupt(error: unknown): Promise<UIMessage> {
+  /** Returns the message of an answer that was stopped or has failed. All further writes use `cleanup`. */
+  async interrupt(cleanup: ObjectContext, error: unknown): Promise<UIMessage> {
+    this.#ctx = cleanup;
     this.#flush();
     // An error discards the parts that are still in the AI SDK's streams, which can include the result of a tool.
     const received = new Set(this.#stepChunks().map(keyOf));
@@ -194,8 +193,8 @@ export class Answer implements Observer {
 
   #writeTool(part: TextStreamPart<ToolSet>): void {
     const chunk = this.#chunkOf(part);
+    this.#write(chunk); // Throws after a strict cancellation.
     if (chunk !== undefined) this.#written.set(keyOf(chunk), chunk);
-    this.#write(chunk);
   }
 
   #flush(): void {
@@ -206,7 +205,10 @@ export class Answer implements Observer {
   #write(chunk: UIMessageChunk | undefined): void {
     if (chunk !== undefined && TOOL_CALL.test(chunk.type)) {
       const start = this.#isStepNew ? [{ type: "start-step" } as const] : [];
-      this.#calls.append(...start, ...shrink([JSON.parse(JSON.stringify(chunk)) as UIMessageChunk]));
+      // Record the tool call, in case this invocation cannot store its message.
+      this.#ctx.state
+        .list<UIMessageChunk>(CALLS)
+        .append(...start, ...shrink([JSON.parse(JSON.stringify(chunk)) as UIMessageChunk]));
       this.#isStepNew = false;
     }
     write(this.#ctx.stream(this.#stream), chunk);

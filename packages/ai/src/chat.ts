@@ -14,16 +14,7 @@ import {
 import { convertToModelMessages, type UIMessage } from "ai";
 
 import { Answer, write } from "./answer.ts";
-import {
-  append,
-  CALLS,
-  closeAnswer,
-  HISTORY,
-  OPEN,
-  recoverHistory,
-  UNFINISHED,
-  type Open,
-} from "./chat-state.ts";
+import { append, closeAnswer, HISTORY, OPEN, recoverHistory, UNFINISHED, type Open } from "./chat-state.ts";
 import { DurableCall, type Settings, type StepsOptions } from "./durable.ts";
 import { entriesFor, messagesOf, storedAnswer } from "./history.ts";
 import { chunksOf } from "./message-chunks.ts";
@@ -78,7 +69,8 @@ export function chat(
 ): ChatDefinition {
   const settingsOf = typeof settings === "function" ? settings : () => settings;
   const definition: ChatDefinition = object(name, options, {
-    answer: (ctx: ObjectContext, submission: Submission) => answer(ctx, name, settingsOf, submission),
+    answer: (ctx: ObjectContext, submission: Submission) =>
+      answer(ctx, name, settingsOf, options, submission),
     recover: async (ctx: ObjectContext) => {
       if ((await ctx.state.get<Open>(OPEN)) !== undefined) await recoverHistory(ctx);
     },
@@ -123,6 +115,7 @@ async function answer(
   ctx: ObjectContext,
   name: string,
   settingsOf: ChatSettingsFunction,
+  { cancellation }: ExecutionOptions,
   input: Submission,
 ): Promise<void> {
   const submission = readSubmission(input);
@@ -159,7 +152,7 @@ async function answer(
     if ((await ctx.waitFor(STOPPED, stream, { timeout: "0s" })).ok) throw new CancelledError();
     const { modelStep = {}, toolSteps = {}, ...settings } = await settingsOf(ctx, messages);
     const { tools = {} } = settings;
-    writer = new Answer(ctx, stream, tools, base, ctx.state.list(CALLS));
+    writer = new Answer(ctx, stream, tools, base);
     const prompt = await convertToModelMessages(messages, { tools });
     const result = new DurableCall(ctx, { modelStep, toolSteps }, writer).streamText({
       ...settings,
@@ -172,10 +165,13 @@ async function answer(
   } catch (thrown) {
     const error = libraryError(thrown);
     // Other errors fail only the attempt, so they must leave nothing in the journal.
-    if (error instanceof TerminalError) {
-      closeAnswer(ctx, entries, await writer?.interrupt(error), base.id);
-      if (error.code === TOO_LARGE) ctx.stream(stream).write({ type: "error", errorText: error.message });
-    }
+    if (!(error instanceof TerminalError)) throw error;
+    const close = async (c: ObjectContext): Promise<void> => {
+      closeAnswer(c, entries, await writer?.interrupt(c, error), base.id);
+      if (error.code === TOO_LARGE) c.stream(stream).write({ type: "error", errorText: error.message });
+    };
+    // In a handler that is not strict, `ctx.cleanup` would log a warning.
+    await (cancellation === "strict" ? ctx.cleanup(close) : close(ctx));
     throw error;
   }
 }

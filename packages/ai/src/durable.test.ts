@@ -13,8 +13,8 @@ import { finish, hang, scriptedModel, toolCall } from "./testing/scripted-model.
 
 const inputSchema = z.object({});
 
-async function start(body: (ctx: Context) => Promise<unknown>) {
-  const agent = service("agent", { run: body });
+async function start(body: (ctx: Context) => Promise<unknown>, options = {}) {
+  const agent = service("agent", options, { run: body });
   const engine = await createTestEngine({ services: [agent], replay: "always", log() {} });
   return { engine, handle: await engine.send(agent.run), [Symbol.asyncDispose]: () => engine.close() };
 }
@@ -126,6 +126,22 @@ for (const method of ["generateText", "streamText"] as const) {
       await run.handle.cancel();
       await assert.rejects(run.handle.attach(), { status: 409 });
       assert.ok(signal.aborted);
+    });
+
+    it("calls the model only in cleanup after a strict cancellation", async () => {
+      let signal: AbortSignal | undefined;
+      let summary: unknown;
+      const slow = tool({ inputSchema, execute: (_input, options) => hang((signal = options.abortSignal)) });
+      const model = scriptedModel([toolCall("slow")], ["Stopped."]);
+      const body = async (ctx: Context) => {
+        for (let calls = 0; calls < 2; calls++) await text({ model, tools: { slow } })(ctx).catch(() => {});
+        summary = await ctx.cleanup(text({ model }));
+      };
+      await using run = await start(body, { cancellation: "strict" });
+      await until(() => signal);
+      await run.handle.cancel();
+      await assert.rejects(run.handle.attach(), { status: 409 });
+      assert.deepEqual([summary, model.doGenerateCalls.length + model.doStreamCalls.length], ["Stopped.", 2]);
     });
 
     it("lets an approval function and a tool that is not a step wait for days", async () => {

@@ -57,9 +57,12 @@ export class ChatHarness {
   readonly #tabs: Tab[] = [];
   #isClosed = false;
 
-  static async open(settings: ChatSettings, options: { replay?: "always" } = {}): Promise<ChatHarness> {
+  static async open(
+    settings: ChatSettings,
+    { cancellation, ...options }: { replay?: "always"; cancellation?: "strict" } = {},
+  ): Promise<ChatHarness> {
     const harness = new ChatHarness();
-    harness.chat = chat("chat", { stopWhen: stepCountIs(5), ...settings });
+    harness.chat = chat("chat", { stopWhen: stepCountIs(5), ...settings }, { cancellation });
     harness.engine = await createTestEngine({ services: [harness.chat], log() {}, ...options });
     return harness;
   }
