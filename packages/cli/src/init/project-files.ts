@@ -10,12 +10,16 @@ export function servicesSource(sample: Sample): string {
   return `${importLine(sample, "workflow", "holdfast")}
 // Runs once per key, for example "shop-42". After a crash, the workflow resumes
 // after its last completed step.
-${sample.usesRequire ? "exports." : "export const "}deploy = workflow("deploy", async (ctx) => {
-  const image = await ctx.run("build", () => build(ctx.key));
-  await ctx.sleep("20s"); // Kill the process during this sleep, then restart.
-  await ctx.run("switch traffic", () => switchTraffic(image));
-  return \`\${image} is live\`;
-});
+${sample.usesRequire ? "exports." : "export const "}deploy = workflow(
+  "deploy",
+  { cancellation: "strict" }, // A cancelled workflow starts no further steps.
+  async (ctx) => {
+    const image = await ctx.run("build", () => build(ctx.key));
+    await ctx.sleep("20s"); // Kill the process during this sleep, then restart.
+    await ctx.run("switch traffic", () => switchTraffic(image));
+    return \`\${image} is live\`;
+  },
+);
 
 // Your own code: call any API or database here. The functions can be async.
 
