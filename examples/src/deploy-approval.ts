@@ -16,6 +16,7 @@ export const cleanup = service("cleanup", {
 export const deploy = workflow(
   "deploy",
   {
+    cancellation: "strict",
     input: Deployment,
     promises: { approval: z.object({ ok: z.boolean() }) },
     key: (d) => `${d.app}@${d.rev}`,

@@ -22,7 +22,12 @@ const payments = service("payments", {
 
 const order = workflow(
   "order",
-  { input: Order, key: (o) => o.id, promises: { delivered: z.object({ at: z.coerce.date() }) } },
+  {
+    cancellation: "strict",
+    input: Order,
+    key: (o) => o.id,
+    promises: { delivered: z.object({ at: z.coerce.date() }) },
+  },
   async (ctx, o) => {
     await ctx.run("reserve", () => told.push(`reserve ${o.item}`), {
       undo: () => told.push(`release ${o.item}`),

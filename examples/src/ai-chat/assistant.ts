@@ -14,11 +14,15 @@ const refund = tool({
   },
 });
 
-export const assistant = chat("assistant", {
-  // To use a real model, set MODEL to a model ID of the AI Gateway, and set AI_GATEWAY_API_KEY.
-  model: process.env["MODEL"] ?? demoModel,
-  instructions: "You are the support assistant of a shop.",
-  tools: { refund },
-  toolApproval: { refund: "user-approval" },
-  stopWhen: stepCountIs(10),
-});
+export const assistant = chat(
+  "assistant",
+  {
+    // To use a real model, set MODEL to a model ID of the AI Gateway, and set AI_GATEWAY_API_KEY.
+    model: process.env["MODEL"] ?? demoModel,
+    instructions: "You are the support assistant of a shop.",
+    tools: { refund },
+    toolApproval: { refund: "user-approval" },
+    stopWhen: stepCountIs(10),
+  },
+  { cancellation: "strict" },
+);

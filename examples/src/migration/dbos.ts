@@ -5,7 +5,7 @@ import { Holdfast } from "@holdfast/server";
 
 import { bank, smtp, type Order } from "../sdk/outside.ts";
 
-export const fulfill = workflow("fulfill", async (ctx, order: Order) => {
+export const fulfill = workflow("fulfill", { cancellation: "strict" }, async (ctx, order: Order) => {
   await ctx.run("charge", ({ idempotencyKey }) => bank.charge(order, { idempotencyKey }), {
     retry: { attempts: 3, initial: "1s" },
   });

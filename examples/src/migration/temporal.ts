@@ -7,7 +7,7 @@ import { bank, type Order } from "../sdk/outside.ts";
 
 export const purchase = workflow(
   "purchase",
-  { promises: { approved: z.boolean() } },
+  { cancellation: "strict", promises: { approved: z.boolean() } },
   async (ctx, order: Order) => {
     ctx.state.set("stage", "waiting");
     const approved = await ctx.promise("approved").get({ timeout: "3d" });

@@ -21,15 +21,19 @@ export const stocks = service("stocks", {
     }),
 });
 
-export const baskets = service("baskets", {
-  takeFirstAvailable: async (ctx, items: readonly string[]) => {
-    for (const item of items) {
-      try {
-        return await ctx.call(stocks.take, item);
-      } catch (error) {
-        if (!(error instanceof OutOfStockError)) throw error; // for example, a cancellation
+export const baskets = service(
+  "baskets",
+  { cancellation: "strict" },
+  {
+    takeFirstAvailable: async (ctx, items: readonly string[]) => {
+      for (const item of items) {
+        try {
+          return await ctx.call(stocks.take, item);
+        } catch (error) {
+          if (!(error instanceof OutOfStockError)) throw error; // for example, a cancellation
+        }
       }
-    }
-    return "nothing";
+      return "nothing";
+    },
   },
-});
+);

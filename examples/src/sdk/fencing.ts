@@ -14,17 +14,21 @@ const point = database.prepare(`
   ON CONFLICT (name) DO UPDATE SET target = excluded.target, fence = excluded.fence
   WHERE domains.fence <= excluded.fence`);
 
-export const domains = object("domains", {
-  point: async (ctx, { from, to }: { from: string; to: string }) => {
-    const switchOver = async ({ fencingToken }: StepContext) => {
-      await certificates.issue(ctx.key); // can take a long time
-      point.run(ctx.key, to, fencingToken);
-    };
-    await ctx.run("point", switchOver, {
-      undo: (_, { fencingToken }) => point.run(ctx.key, from, fencingToken),
-    });
+export const domains = object(
+  "domains",
+  { cancellation: "strict" },
+  {
+    point: async (ctx, { from, to }: { from: string; to: string }) => {
+      const switchOver = async ({ fencingToken }: StepContext) => {
+        await certificates.issue(ctx.key); // can take a long time
+        point.run(ctx.key, to, fencingToken);
+      };
+      await ctx.run("point", switchOver, {
+        undo: (_, { fencingToken }) => point.run(ctx.key, from, fencingToken),
+      });
+    },
   },
-});
+);
 
 export const sites = object("sites", {
   release: (ctx, version: string) =>

@@ -27,6 +27,7 @@ import { checkout } from "./replay.ts";
 import { labels } from "./schemas.ts";
 import { counter } from "./state.ts";
 import { files, orders, payments } from "./steps.ts";
+import { downloads } from "./stopping.ts";
 import { build, readBuild, room } from "./streams.ts";
 import { books } from "./tenants.ts";
 import { timed } from "./timed.ts";
@@ -163,6 +164,21 @@ test("concurrent steps", async (t) => {
     },
   });
   assert.equal(await engine.call(files.readFirst, "a"), "a of us");
+});
+
+test("cleanup follows a race and a cancellation", async (t) => {
+  await using engine = await open([downloads]);
+  const release = t.mock.method(stock, "release");
+  assert.equal(await engine.call(downloads.read, "a"), "a of eu");
+
+  replace(t, mirrors, { read: () => new Promise(() => {}) });
+  const [slow, cancelled] = [await engine.send(downloads.read, "b"), await engine.send(downloads.read, "c")];
+  await engine.advance("1s");
+  await cancelled.cancel();
+  await engine.advance("11m");
+  assert.equal(await slow.attach(), "too slow");
+  await assert.rejects(cancelled.attach(), { cancelReason: "request", abandonedSteps: ["read"] });
+  assert.equal(release.mock.callCount(), 3);
 });
 
 test("sleeps and signals", async () => {
@@ -569,18 +585,4 @@ test("every example in the manual is part of a program, and all of its code has 
       assert.deepEqual(neverRun, []);
     }
   }
-});
-
-test("the SDK reference documents every member of ctx", async () => {
-  const mirrored = service("mirrored", {
-    look: async (ctx) => Object.getOwnPropertyNames(Object.getPrototypeOf(ctx)),
-  });
-  await using engine = await open([mirrored]);
-  const names = (await engine.call(mirrored.look)).filter((name) => name !== "constructor");
-  assert.ok(names.includes("run"));
-  const page = readPage("reference/sdk.md");
-  assert.deepEqual(
-    names.filter((name) => !page.includes(`ctx.${name}`)),
-    [],
-  );
 });

@@ -1,8 +1,12 @@
-// Checks that the reference pages mention every export of the four public entry points, including the types.
+// Checks that the reference pages mention every export of the four public entry points, including the types, and
+// every member of `ctx`.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
+
+import { service } from "@holdfast/sdk";
+import { createTestEngine } from "@holdfast/server/testing";
 
 const ENTRY_POINTS = [
   { name: "holdfast", workspace: "@holdfast/sdk", page: "docs/reference/sdk.md" },
@@ -35,3 +39,17 @@ for (const { name, workspace, page } of ENTRY_POINTS) {
     assert.deepEqual(missing, [], `Add these exports of ${name} to ${page}: ${missing.join(", ")}`);
   });
 }
+
+test("the SDK reference documents every member of ctx", async () => {
+  const mirrored = service("mirrored", {
+    look: async (ctx) => Object.getOwnPropertyNames(Object.getPrototypeOf(ctx)),
+  });
+  await using engine = await createTestEngine({ services: [mirrored] });
+  const names = (await engine.call(mirrored.look)).filter((name) => name !== "constructor");
+  assert.ok(names.includes("run"));
+  const page = readFileSync(new URL("../../../docs/reference/sdk.md", import.meta.url), "utf8");
+  assert.deepEqual(
+    names.filter((name) => !page.includes(`ctx.${name}`)),
+    [],
+  );
+});

@@ -12,15 +12,19 @@ export const payments = service("payments", {
     }),
 });
 
-export const orders = service("orders", {
-  place: async (ctx, order: Order) => {
-    const reservation = ctx.uuid(); // created before the step, so that the undo always has the ID
-    await ctx.run("reserve", () => stock.reserve(order.item, reservation), {
-      undo: () => stock.release(reservation),
-    });
-    return ctx.call(payments.charge, order); // if this call fails, the reservation is released
+export const orders = service(
+  "orders",
+  { cancellation: "strict" },
+  {
+    place: async (ctx, order: Order) => {
+      const reservation = ctx.uuid(); // created before the step, so that the undo always has the ID
+      await ctx.run("reserve", () => stock.reserve(order.item, reservation), {
+        undo: () => stock.release(reservation),
+      });
+      return ctx.call(payments.charge, order); // if this call fails, the reservation is released
+    },
   },
-});
+);
 
 export const files = service("files", {
   readAll: (ctx, names: string[]) =>

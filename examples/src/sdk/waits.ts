@@ -16,7 +16,7 @@ export const playlists = service("playlists", {
   play: async (ctx) => {
     const played: string[] = [];
     for (;;) {
-      const song = await Promise.race([
+      const song = await ctx.race([
         ctx.signal("song", { schema: z.string() }),
         ctx.signal("stop").then(() => undefined),
       ]);
@@ -39,7 +39,7 @@ export const approvals = service("approvals", {
   ask: async (ctx, request: string) => {
     const { id, promise } = ctx.awakeable(z.object({ by: z.string() }));
     await ctx.run("ask", () => smtp.send("kim@example.com", `Please approve ${request}. Approval ID: ${id}`));
-    const decision = await Promise.race([promise, ctx.sleep("1d")]);
+    const decision = await ctx.race([promise, ctx.sleep("1d")]);
     return decision === undefined ? "no response" : `approved by ${decision.by}`;
   },
 

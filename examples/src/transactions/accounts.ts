@@ -8,7 +8,8 @@ type Order = { readonly account: string; readonly cents: number };
 const ADD = "UPDATE accounts SET cents = cents + $2 WHERE name = $1 RETURNING cents";
 
 export function shopOn(pool: Pool, ship: (ctx: Context) => Promise<void>) {
-  return service("shop", {
+  const options = { cancellation: "strict" } as const;
+  return service("shop", options, {
     buy: async (ctx, { account, cents }: Order) => {
       const debit = async (tx: PoolClient) => {
         const { rows } = await tx.query<{ cents: number }>(ADD, [account, -cents]);
