@@ -1,7 +1,7 @@
 /**
  * Tests upgrading and downgrading a server. Each `packages/storage/src/fixtures/data-format-N-served` directory was left by
  * a server that was killed with work in flight. That server was the first version to write format N, and its handlers ran in
- * a separate process.
+ * a separate process. Release `70532345` wrote `8-released`.
  */
 import assert from "node:assert/strict";
 import { cpSync, readdirSync, readFileSync, statSync } from "node:fs";
@@ -15,12 +15,12 @@ import { EngineProcess, holdfast, TemporaryDirectory, until, type Json } from "@
 import { addressesOf, commandsWith, served } from "./testing/command-harness.ts";
 import { executed, keys, services } from "./testing/work-under-way.ts";
 
-function copyOf(format: number, directory: string): void {
+function copyOf(format: number | string, directory: string): void {
   const fixture = `../../storage/src/fixtures/data-format-${format}-served`;
   cpSync(fileURLToPath(new URL(fixture, import.meta.url)), directory, { recursive: true });
 }
 
-for (const format of [3, 4, 5, 6, 7, 8]) {
+for (const format of [3, 4, 5, 6, 7, 8, "8-released", 9]) {
   test(`a server resumes the work in a format ${format} directory without repeating a step`, async () => {
     using data = new TemporaryDirectory();
     copyOf(format, data.path);
