@@ -155,6 +155,7 @@ export const ACTION_RECORDS = {
     code: 22,
     fields: { completionId: "completion", result: "result", staysPaused: "flag" },
   },
+  "abandon-calls": { action: "abandon-calls", code: 32, fields: {} },
 } as const satisfies Readonly<Record<string, ActionLayout>> & {
   readonly [Kind in OtherRecord["kind"]]?: "another record has this kind: choose another name";
 };

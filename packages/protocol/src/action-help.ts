@@ -107,6 +107,13 @@ export const ACTION_HELP: Readonly<Record<InvocationAction, ActionHelp>> = {
       ["inv_1bcDe --value @result.json --dry-run", "show which step would receive the result"],
     ],
   },
+  "abandon-calls": {
+    summary: "let failed invocations end without waiting for their cancelled callees",
+    description:
+      "A failed or cancelled handler waits for its callees to end before it runs its undo steps. This action ends that wait, so " +
+      "the undo steps run and the key is released. The callees stay cancelled, but can have effects until they end.",
+    examples: [BY_ID, ["deploy --dry-run", "preview which invocations of a service are affected"]],
+  },
   move: {
     summary: "move waiting invocations to another compatible deployment",
     description:

@@ -2,6 +2,7 @@
 
 const PHRASES: ReadonlyMap<string, string> = new Map([
   ["acknowledge incident", "acknowledged the incident"],
+  ["abandon-calls", "abandoned the calls of"],
   ["backfill schedule", "backfilled the schedule"],
   ["cancel", "cancelled"],
   ["change deployment", "changed the deployment"],

@@ -358,6 +358,30 @@ const INVOCATION_ACTIONS = {
       },
     ],
   },
+  "abandon-calls": {
+    title: "Abandon the calls of",
+    past: "released from waiting for callees",
+    unchanged: "is not waiting for cancelled callees",
+    appliesTo: ["running", "suspended"],
+    role: "operator",
+    isBulk: true,
+    fields: {},
+    sample: {},
+    offers: [
+      {
+        name: "Stop waiting…",
+        statuses: OPEN_STATUSES,
+        when: ({ waitingForCallees }) => waitingForCallees !== undefined,
+        done: "Stopped waiting.",
+        question: {
+          title: "Stop waiting for the cancelled callees?",
+          text: "The undo steps run and the key is released, although the callees can still have effects.",
+          yes: "Stop waiting",
+          no: "Keep waiting",
+        },
+      },
+    ],
+  },
 } as const satisfies Readonly<Record<string, ActionInfo>>;
 
 export type InvocationAction = keyof typeof INVOCATION_ACTIONS;

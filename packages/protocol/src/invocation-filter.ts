@@ -51,6 +51,8 @@ export const INVOCATION_REASONS = [
   "timer",
   /** The invocation is waiting for the result of another invocation. */
   "call",
+  /** The invocation has failed, and is waiting for its cancelled callees to end. */
+  "callees",
   "signal",
   /** The start time is in the future. */
   "scheduled",

@@ -56,6 +56,7 @@ const COVERS = [
   "queue",
   "retry",
   "unread",
+  "callees",
   "suspended",
   "steps",
   "decision",
@@ -74,6 +75,7 @@ const BY_BREAK = {
 const BY_COMMAND: Readonly<Record<string, Cover>> = {
   Run: "steps",
   Call: "call",
+  EndCalls: "callees",
   AttachInvocation: "call",
   GetPromise: "decision",
   RequestEvent: "decision",
@@ -145,10 +147,12 @@ function kindOf(open: ReadonlyMap<Cover, number>): TimeKind {
   const covers = COVERS.filter((cover) => (open.get(cover) ?? 0) > 0);
   const [first, ...others] = covers;
   if (first === undefined) return "other";
+  // A failed handler has abandoned its other open commands.
+  if (first === "callees") return "call";
   if (first !== "suspended") return first;
   // The invocation is suspended, so ignore open steps, which cannot be running. If no other command is open, it is waiting
   // for an awakeable or a signal.
-  const waits = others.find((cover) => cover !== "steps");
+  const waits = others.find((cover) => cover !== "steps" && cover !== "callees");
   return waits === undefined || waits === "suspended" ? "decision" : waits;
 }
 

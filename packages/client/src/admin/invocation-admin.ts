@@ -240,6 +240,11 @@ export class InvocationAdmin implements ActionMethods {
     return this.act(id, "complete-step", options);
   }
 
+  /** Lets a failed invocation run its undo steps and complete, without waiting for its cancelled callees. */
+  abandonCalls(id: string): Promise<InvocationActionResponse> {
+    return this.act(id, "abandon-calls");
+  }
+
   /** Applies any action by name. `request` is the request body of the admin API. */
   act<Action extends InvocationAction>(
     id: string,

@@ -31,6 +31,7 @@ const CHARTS: Readonly<Record<Exclude<IncidentKind, "disk">, readonly TrafficCha
   "paused-runs": WAITING,
   unserved: WAITING,
   pause: WAITING,
+  callees: WAITING,
   "slow-step": SLOW,
   slowdown: SLOW,
 };

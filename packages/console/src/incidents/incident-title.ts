@@ -9,6 +9,7 @@ const PAST: Readonly<Partial<Record<Incident["kind"], (target: string) => string
   queue: (target) => `Queue ${target} was blocked`,
   backlog: (target) => `Calls to ${target} were delayed`,
   deadlock: (target) => `Calls to ${target} were deadlocked`,
+  callees: (target) => `${target} waited for cancelled callees`,
   "slow-step": (target) => `A step of ${target} ran for a long time`,
   slowdown: (target) => `${target} was slower than normal`,
   "paused-runs": (target) => `Calls to ${target} were paused`,

@@ -38,6 +38,8 @@ const WORDS: Readonly<Record<string, readonly [what: string, fill: Fill]>> = {
   Sleep: ["sleep", "sleep"],
   Call: ["call", "call"],
   OneWayCall: ["send", "call"],
+  CancelCalls: ["cancel calls", "call"],
+  EndCalls: ["end calls", "call"],
   AttachInvocation: ["attach", "call"],
   GetPromise: ["promise", "ask"],
   RequestEvent: ["wait for event", "ask"],

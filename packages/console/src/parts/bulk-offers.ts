@@ -118,6 +118,7 @@ const BY_ACTION: Readonly<Record<InvocationAction, readonly BulkOffer[]>> = {
   kill: [KILL],
   purge: [],
   "complete-step": [],
+  "abandon-calls": [],
 };
 
 export const OFFERS: readonly BulkOffer[] = Object.values(BY_ACTION).flat();

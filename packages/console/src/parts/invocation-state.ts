@@ -13,6 +13,7 @@ const BY_REASON: Readonly<Record<WaitReason, State>> = {
   limit: { word: "Queued by limit", mark: "queue" },
   timer: { word: "Sleeping", mark: "wait" },
   call: { word: "Awaiting call", mark: "call" },
+  callees: { word: "Stopping callees", mark: "call" },
   signal: { word: "Awaiting signal", mark: "wait" },
   scheduled: { word: "Scheduled", mark: "wait" },
   running: RUNS,

@@ -6,6 +6,7 @@ import type { Outcome } from "../effect.ts";
 import type { ActionRecord, ActionRecords, MoveRecord } from "../record.ts";
 import type { Fold } from "../rules/fold.ts";
 import type { Tables } from "../tables/tables.ts";
+import { abandonCalls, previewAbandonCalls } from "./abandon-calls.ts";
 import { cancelInvocation, previewCancel } from "./cancel.ts";
 import { completeStep, previewCompleteStep } from "./complete-step.ts";
 import { killInvocation, previewKill } from "./kill.ts";
@@ -42,6 +43,7 @@ const RULES: { readonly [Kind in keyof ActionRecords]: Rule<ActionRecords[Kind]>
     apply: (fold, { id, startAt }) => rescheduleInvocation(fold, id, startAt),
   },
   "complete-step": { preview: previewCompleteStep, apply: completeStep },
+  "abandon-calls": { preview: previewAbandonCalls, apply: abandonCalls },
 };
 
 export function previewRecord(tables: Tables, record: ActionRecord | MoveRecord): Outcome {

@@ -160,6 +160,19 @@ for (const [count, sliceSize] of [
       assert.deepEqual([isWaiting(caller), row(callee).open.has(attach)], [false, true]);
     });
 
+    it("are not awaited after an operator has abandoned the calls", () => {
+      const { invoke, call, end, act, fail, row, isWaiting } = start();
+      const caller = invoke(0);
+      const callee = call(caller, 1);
+      assert.deepEqual(act("abandon-calls", caller).detail, { unchanged: true });
+      end(caller);
+      act("abandon-calls", caller);
+      assert.ok(!isWaiting(caller));
+      const report = call(callee, 0);
+      fail(caller);
+      assert.deepEqual([row(callee).status, row(report).status], ["running", "running"]);
+    });
+
     it("end before the engine fails their caller and releases its key", () => {
       const { invoke, call, attempt, settled, act, fail, row, isCancelled } = start();
       const [caller, next] = [invoke(0), invoke(0)];

@@ -34,7 +34,7 @@ function reasonOfWait(
   { open, status, extras }: Readonly<Invocation>,
   awaiting: AwaitingSet | undefined,
 ): WaitReason {
-  if (extras?.ending?.failure !== undefined) return "call";
+  if (extras?.ending?.failure !== undefined || (extras?.ending?.calls ?? 0) > 0) return "callees";
   let first: OpenOperation | undefined;
   if (awaiting === undefined) for (const operation of open.values()) first = firstOf(first, operation);
   else for (const id of awaiting.completions) first = firstOf(first, open.get(id));

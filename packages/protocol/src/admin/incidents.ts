@@ -19,6 +19,7 @@ export const INCIDENT_KINDS = [
   "backlog",
   "deadlock",
   "slow-step",
+  "callees",
   "slowdown",
   "paused-runs",
   "unserved",

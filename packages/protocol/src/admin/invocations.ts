@@ -137,6 +137,8 @@ export type InvocationSummary = {
   readonly failure?: FailureInfo;
   readonly journalEntries: number;
   readonly cancelRequested?: boolean;
+  /** The number of cancelled callees that must end before this failed invocation completes. */
+  readonly waitingForCallees?: number;
 };
 
 /** A preview of a stored value: its beginning, or the whole value if it is small. */

@@ -7,6 +7,7 @@ import type { Problem } from "../admin/problems.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { EngineHistory } from "../history/engine-history.ts";
 import { findBacklogs } from "./backlogs.ts";
+import { findCalleeWaits } from "./callee-waits.ts";
 import { FailedUndoWatch } from "./failed-undos.ts";
 import { findFinalFailures } from "./final-failures.ts";
 import type { Finding } from "./finding.ts";
@@ -88,6 +89,7 @@ export class Detectors implements FindingSource {
     const unserved = this.#sources.unserved();
     const findings = await this.#unserved.find(survey, unserved);
     findings.push(...(await findStoppedCalls(survey, unserved.away)));
+    findings.push(...(await findCalleeWaits(survey)));
     findings.push(...(await findSlowSteps(survey, usual, this.#startedAt)));
     findings.push(...(await findFinalFailures(survey, usual)));
     await this.#undos.searchStoreOnce(survey);

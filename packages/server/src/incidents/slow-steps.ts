@@ -1,5 +1,6 @@
 /** Finds steps that have been running far longer than normal, and have not finished. */
 
+import { isWaitingForCallees } from "@holdfast/engine";
 import { HOUR, MINUTE, formatDuration, isUndoName } from "@holdfast/protocol";
 
 import { stepSeriesName } from "../history/engine-history.ts";
@@ -31,7 +32,7 @@ export async function findSlowSteps(survey: Survey, usual: Usual, startedAt: num
       { ...handler, status: ["running"], createdBefore: now - SLOW_MS_MIN },
       limit,
     )) {
-      if (row.status !== "running" || survey.explained.has(row.id)) continue;
+      if (row.status !== "running" || survey.explained.has(row.id) || isWaitingForCallees(row)) continue;
       const step = [...row.open.values()].find(
         ({ kind, since }) => kind === "run" && now - since >= SLOW_MS_MIN,
       );

@@ -5,7 +5,7 @@
  * partitions are read at different times, so a cycle counts only if a second read finds all of its waits again.
  */
 
-import { objectKeyOf, reasonOf, type Invocation, type Tables } from "@holdfast/engine";
+import { isWaitingForCallees, objectKeyOf, reasonOf, type Invocation, type Tables } from "@holdfast/engine";
 import { counted } from "@holdfast/protocol";
 import { placeOf, type InvocationPlace } from "@holdfast/storage";
 
@@ -105,15 +105,21 @@ function waitOf(tables: Tables, row: Readonly<Invocation>): Wait {
   // A delayed call needs the lock too. If the holder waits for that call, it still holds the lock when the call is due.
   if (object?.holder !== undefined && (status === "queued" || status === "scheduled"))
     return { ...about, since: row.createdAt, next: [object.holder], mayContinue: false };
+  // The state machine itself breaks a cycle through a cancelled call.
+  const isEnding = isWaitingForCallees(row);
   const awaited =
-    status === "suspended" ? (awaiting?.completions ?? []) : status === "running" ? open.keys() : [];
+    status === "running" || isEnding
+      ? open.keys()
+      : status === "suspended"
+        ? (awaiting?.completions ?? [])
+        : [];
   const operations = [...awaited].slice(0, OPERATIONS_MAX).flatMap((number) => open.get(number) ?? []);
   const calls = operations.filter(({ kind }) => kind === "call" || kind === "attach");
   return {
     ...about,
     since: Math.max(row.createdAt, ...calls.map(({ since }) => since)),
     next: calls.map(({ detail }) => detail),
-    mayContinue: operations.some(({ kind }) => kind === "sleep" || kind === "run"),
+    mayContinue: isEnding || operations.some(({ kind }) => kind === "sleep" || kind === "run"),
   };
 }
 

@@ -217,8 +217,12 @@ const PROTOCOL_CODES: ReadonlyMap<number, string> = new Map([
 function failed(state: ModelState, invocation: ModelInvocation, message: ErrorMessage): void {
   const isStatus = message.code >= 400 && message.code <= 599;
   const failure: Failure = { code: isStatus ? message.code : 500, message: message.message };
-  if (message.behavior === ErrorBehavior.Fail) return failAfterCallees(state, invocation, failure);
   const code = PROTOCOL_CODES.get(message.code) ?? "handler-error";
+  if (message.behavior === ErrorBehavior.Fail) {
+    invocation.lastFailure = code;
+    closeExecutions(state, invocation, "withdrawn");
+    return failAfterCallees(state, invocation, failure);
+  }
   const as = message.behavior === ErrorBehavior.Pause ? "pause" : "counted";
   const { awaiting, nextRetryDelayMs: delayMs } = message;
   const isWoken =

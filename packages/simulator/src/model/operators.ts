@@ -8,7 +8,7 @@ import { cancelKeyFor } from "./cancel-keys.ts";
 import { requestEvent } from "./events.ts";
 import { carriedOver, heirOf } from "./inheritance.ts";
 import { calleeOf, isNotification, openOf, prefixOf, withResult } from "./journal.ts";
-import { abort, answer, expire, forgetInvocation, kill, startAttempt } from "./lifecycle.ts";
+import { abort, answer, endWait, expire, forgetInvocation, kill, startAttempt } from "./lifecycle.ts";
 import { latest, Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { awaitPromise } from "./promises.ts";
 import { madeProgress, pause as hold } from "./retry.ts";
@@ -39,6 +39,10 @@ export function act(state: ModelState, record: ActionRecord) {
       return reschedule(state, state.live(record.id), record.startAt);
     case "complete-step":
       return completeStep(state, record);
+    case "abandon-calls": {
+      const invocation = state.live(record.id);
+      return invocation.ending?.isWaiting === true ? endWait(state, invocation) : { unchanged: true };
+    }
     default:
       return unreachable(record, "action without a case in model/operators.ts");
   }

@@ -16,6 +16,8 @@ import {
 import fc from "fast-check";
 
 import { playHistory } from "../../../../engine/src/testing/any-history.ts";
+import { calleesHistory } from "../../../../engine/src/testing/callees-history.ts";
+import type { HistoryTheme } from "../../../../engine/src/testing/history-theme.ts";
 import { FakeEngine, manifestOf } from "../../engine/testing/fake-engine.ts";
 import { AuditLog } from "../audit/audit-log.ts";
 import type { ReadFilter } from "../invocations/invocation-search.ts";
@@ -125,9 +127,9 @@ function actsIn(records: readonly LogRecord[]): readonly string[] {
 }
 
 /** Returns a prefix of a history, because every invocation has completed by the end of a full one. */
-function historyOf(numbers: readonly number[], share = 0.6): LogRecord[] {
+function historyOf(numbers: readonly number[], share = 0.6, theme?: HistoryTheme): LogRecord[] {
   const history: LogRecord[] = [];
-  playHistory(numbers, { monitored: false, watcher: { applied: (record) => history.push(record) } });
+  playHistory(numbers, { monitored: false, watcher: { applied: (record) => history.push(record) } }, theme);
   return history.slice(0, Math.ceil(history.length * share));
 }
 
@@ -154,8 +156,9 @@ async function crashDuring(
 for (const request of SAMPLES) {
   test(`${request.action} changes each of many invocations once, even with a crash partway through`, async () => {
     const order = { request, filter: { status: actionInfo(request.action).appliesTo } };
+    const theme = request.action === "abandon-calls" ? calleesHistory : undefined;
     for (const numbers of fc.sample(histories, { seed: 1, numRuns: 100 }))
-      if ((await crashDuring(historyOf(numbers), order, 0.6)).length > 1) return;
+      if ((await crashDuring(historyOf(numbers, 0.6, theme), order, 0.6)).length > 1) return;
     assert.fail("it changed nothing: see to `sample` and `appliesTo` in protocol/src/invocation-actions.ts");
   });
 }

@@ -50,6 +50,7 @@ const PREPARE: Readonly<Record<Exclude<InvocationAction, "restart">, Prepare>> =
   }),
   "complete-step": prepareCompleteStep,
   move: prepareMove,
+  "abandon-calls": (_, { id }) => ({ record: { kind: "abandon-calls", id } }),
 };
 
 /**

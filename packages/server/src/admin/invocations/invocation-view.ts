@@ -89,6 +89,7 @@ export function summaryOf(
     ...outcomeOf(row, lengthMax),
     ...endedBy(row),
     journalEntries: row.journalLength,
+    ...(row.extras?.ending?.calls ? { waitingForCallees: row.extras.ending.calls } : {}),
     ...(row.cancelledInAttempt > 0 && !hasTimedOut(row) ? { cancelRequested: true } : {}),
   };
 }

@@ -1,0 +1,61 @@
+/** Finds failed invocations that have been waiting for their cancelled callees for a long time. */
+
+import { MINUTE, formatDuration } from "@holdfast/protocol";
+
+import { describeAction, openAction } from "./actions.ts";
+import { nameOf, pageOf, type Finding, type Handler } from "./finding.ts";
+import type { Seen, Survey } from "./survey.ts";
+
+const LONG_MS = 10 * MINUTE;
+const STATUSES = ["running", "suspended"] as const;
+
+type Waiting = Seen & { readonly since: number; readonly callee: string };
+
+export async function findCalleeWaits(survey: Survey): Promise<Finding[]> {
+  const before = survey.now - LONG_MS;
+  const findings: Finding[] = [];
+  for (const [handler, limit] of survey.handlers(({ reason }) => reason === "callees")) {
+    const waiting: Waiting[] = [];
+    const query = { ...handler, status: STATUSES, reason: ["callees"], createdBefore: before } as const;
+    for await (const row of survey.rows(query, limit)) {
+      const { since = survey.now, calls = 0 } = row.extras?.ending ?? {};
+      if (calls === 0 || since > before) continue;
+      const callee = [...row.open.values()].find(({ kind }) => kind === "call")?.detail ?? "";
+      waiting.push({ ...survey.see(row), since, callee });
+    }
+    const [longest] = waiting.toSorted((a, b) => a.since - b.since);
+    if (longest !== undefined) findings.push(await findingOf(survey, handler, longest, waiting));
+  }
+  return findings;
+}
+
+async function findingOf(
+  survey: Survey,
+  of: Handler,
+  { id, since, callee }: Waiting,
+  all: readonly Waiting[],
+): Promise<Finding> {
+  const { who, behind, queued: _queued, ...hit } = await survey.hit(all, { ...of, reason: "callees" });
+  const page = pageOf(["invocations", id]);
+  return {
+    identity: `callees ${nameOf(of)}`,
+    kind: "callees",
+    severity: "ticket",
+    ...of,
+    since,
+    title: `${nameOf(of)} has been waiting for cancelled callees for ${formatDuration(survey.now - since, 2)}`,
+    impact: who + behind,
+    cause: `${id} failed or was cancelled, and its callee ${callee} has not ended`,
+    outlook: "The undo steps run and the key is released when the callees have ended",
+    ...hit,
+    ...(all.length === 1 && { page }),
+    actions: [
+      describeAction("Inspect the callee", callee),
+      {
+        ...openAction("Stop waiting and run the undo steps", page, "invocations", "abandon-calls", id),
+        caution:
+          "The callees can still have effects after the undo steps, and during the next call to the same key.",
+      },
+    ],
+  };
+}
