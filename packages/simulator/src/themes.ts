@@ -3,6 +3,7 @@
  * still detect the same seeded bugs. A theme's seeds start with its name and "-": `npm run sim -- --base NAME-TEXT`.
  */
 
+import { calleesHistory } from "../../engine/src/testing/callees-history.ts";
 import type { HistoryTheme } from "../../engine/src/testing/history-theme.ts";
 import { ratesHistory } from "../../engine/src/testing/rates-history.ts";
 import { streamsHistory } from "../../engine/src/testing/streams-history.ts";
@@ -10,6 +11,7 @@ import { scheduleHistories } from "./model/history-schedules.ts";
 import type { Random } from "./random.ts";
 import { withGrowth, withPartitions } from "./world/partitions/partition-plan.ts";
 import { withBacklog } from "./world/plan-backlog.ts";
+import { withCallees, withRemoteCallees } from "./world/plan-callees.ts";
 import { withCancels } from "./world/plan-cancels.ts";
 import { withRates } from "./world/plan-rates.ts";
 import { withSchedules } from "./world/plan-schedules.ts";
@@ -30,6 +32,8 @@ export type Theme = {
 
 export const THEMES: Readonly<Record<string, Theme>> = {
   backlog: { plan: withBacklog },
+  callees: { plan: withCallees, history: calleesHistory },
+  "remote-callees": { plan: withRemoteCallees },
   cancels: { plan: withCancels },
   growth: { plan: withGrowth },
   partitions: { plan: withPartitions },

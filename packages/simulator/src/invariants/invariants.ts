@@ -14,6 +14,7 @@ import { ActMonitor } from "./acts.ts";
 import { AgreementMonitor } from "./agreement.ts";
 import { AttemptMonitor } from "./attempts.ts";
 import { BoundedWorkMonitor } from "./bounded-work.ts";
+import { CalleeMonitor } from "./callees.ts";
 import { CancellationMonitor } from "./cancellations.ts";
 import { type Account, DurableFold } from "./durable-fold.ts";
 import { EventMonitor } from "./events.ts";
@@ -74,6 +75,7 @@ export class Invariants {
       new ActMonitor(judge, this.#fold, this.#log.shadow),
       new RecoveryMonitor(judge, this.#fold),
       new AgreementMonitor(judge, this.#fold, impossible, accidents),
+      new CalleeMonitor(judge, this.#fold),
       new KillMonitor(judge, this.#fold),
       new CancellationMonitor(
         judge,

@@ -3,16 +3,16 @@
  *
  * - PAR-3: A request gets one reply. Its caller learns the callee's ID only from that reply, and gets the outcome of that callee.
  *   The calls that one partition sends to an object start in the order in which they were sent.
- * - PAR-4: A cancellation or kill of the caller reaches the callee.
+ * - PAR-4: A cancellation or kill of the caller reaches the callee. A cancellation can release the call instead.
  */
 
 import { isCancel, type PartitionMessage } from "@holdfast/engine";
-import { MessageType, type NotificationResult, type Result } from "@holdfast/protocol";
+import { cancelReasonOf, MessageType, type NotificationResult, type Result } from "@holdfast/protocol";
 
 import { describeResult } from "../../../engine/src/testing/describe.ts";
 import { objectName } from "../object-name.ts";
 import type { Account, DurableFold, Step } from "./durable-fold.ts";
-import { notificationOf } from "./entries.ts";
+import { messageOf, notificationOf } from "./entries.ts";
 import type { Judge } from "./monitor.ts";
 
 /** One partition, as the monitors see it. */
@@ -27,6 +27,8 @@ type Request = {
   /** `earlier` is the number of outcomes that invocations with the callee's ID had before the record of the reply. */
   reply?: Reply & { readonly earlier: number };
   hasArrived: boolean;
+  /** True if the caller has cancelled the call, which can then fail although its callee continues. */
+  isCancelled: boolean;
 };
 
 /** `last` is the number of the last message that the sender needed for the stop. It is unknown until its slices have run. */
@@ -67,6 +69,7 @@ export class RemoteCalls {
     this.#checkReplies(side, { applied, sent });
     this.#followJournals(side, step);
     for (const { to, message } of sent) this.#noteRequest(side, to, message);
+    this.#noteCancelled(side);
     this.#followOutcomes(side, step);
     this.#checkOrder(side, step, applied);
     this.#checkStops(side);
@@ -76,7 +79,7 @@ export class RemoteCalls {
     const requester = requesterOf(message);
     const caller = requester === undefined ? undefined : fold.account(requester.id);
     if (requester === undefined || caller === undefined) return;
-    const request: Request = { from, to, requester, hasArrived: false };
+    const request: Request = { from, to, requester, hasArrived: false, isCancelled: false };
     this.#requests.set(keyOf(requester), request);
     const open = this.#open.get(caller) ?? new Map<number, Request>();
     this.#open.set(caller, open.set(requester.completionId, request));
@@ -120,9 +123,16 @@ export class RemoteCalls {
     }
   }
 
-  #isResultOf({ reply, hasArrived }: Request, result: NotificationResult): boolean {
+  #noteCancelled({ fold }: Side): void {
+    for (const [{ id }, open] of this.#open)
+      for (const [completionId, request] of open)
+        request.isCancelled ||= fold.tables.invocations.get(id)?.open.get(completionId)?.mode === "cancelled";
+  }
+
+  #isResultOf({ reply, hasArrived, isCancelled }: Request, result: NotificationResult): boolean {
     if (reply === undefined || !hasArrived) return false;
     if (result.kind === "invocation-id") return result.id === reply.id;
+    if (isCancelled && result.kind === "failure" && cancelReasonOf(result.failure) === "caller") return true;
     const possible =
       reply.result === undefined ? (this.#outcomes.get(reply.id) ?? []).slice(reply.earlier) : [reply.result];
     return possible.some((each) => describeResult(each) === describeResult(result as Result));
@@ -145,7 +155,11 @@ export class RemoteCalls {
 
   #noteStop(caller: Account, kind: Stop["kind"]): void {
     for (const [completionId, request] of this.#open.get(caller) ?? [])
-      if (completionId === request.requester.resultId) this.#stops.add({ request, kind });
+      if (
+        completionId === request.requester.resultId &&
+        (kind === "kill" || !isCleanup(caller, completionId))
+      )
+        this.#stops.add({ request, kind });
   }
 
   /** A stop must have taken effect once the receiver has applied all messages that the sender's slices have produced. */
@@ -159,6 +173,13 @@ export class RemoteCalls {
       this.#stops.delete(stop);
       const hasEnded =
         reply.result !== undefined || (this.#outcomes.get(reply.id)?.length ?? 0) > reply.earlier;
+      const callee = tables.invocations.get(reply.id);
+      const isReleased = !callee?.waiters.some(
+        ({ id, completionId }) => id === requester.id && completionId === requester.resultId,
+      );
+      const isShareable = callee?.idempotencyKey !== undefined || callee?.target.kind === "run";
+      if (stop.request.isCancelled && isReleased && (isShareable || callee?.cancelledInAttempt !== 0))
+        continue;
       side.judge.holds(
         "PAR-4",
         hasEnded || (stop.kind === "cancel" && tables.invocations.get(reply.id)?.cancelledInAttempt !== 0),
@@ -197,6 +218,15 @@ export class RemoteCalls {
       this.#started.set(queued.queue, queued.position);
     }
   }
+}
+
+function isCleanup({ entries }: Account, completionId: number): boolean {
+  return entries
+    .map(messageOf)
+    .some(
+      (each) =>
+        each.type === MessageType.Call && each.completionId === completionId && each.isCleanup === true,
+    );
 }
 
 function requesterOf(message: PartitionMessage): Reply["requester"] | undefined {

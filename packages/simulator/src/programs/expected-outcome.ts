@@ -148,6 +148,8 @@ function endingOfNode(node: Node, place: string): Ending {
     case "wait-for":
     case "flicker":
     case "late-wait":
+    case "cleanup":
+    case "recorded-race":
     case "library":
     case "unstable":
       return { value: place };

@@ -3,8 +3,15 @@
 import { flowOf } from "@holdfast/protocol";
 import type { SendHandle } from "@holdfast/sdk";
 
-import type { AfterSend, CallNode, DeadlockNode, ForeignNode, SendNode } from "./program.ts";
-import { addressOf, cut, duration, type Address, type Scope } from "./scope.ts";
+import type {
+  AfterSend,
+  CallNode,
+  DeadlockNode,
+  ForeignNode,
+  RecordedRaceNode,
+  SendNode,
+} from "./program.ts";
+import { addressOf, cut, duration, ledgerStep, type Address, type Scope } from "./scope.ts";
 
 /** A well-formed id that belongs to no invocation. */
 const NOBODY = "inv_11111111111111111111111111111111";
@@ -27,6 +34,27 @@ export async function interpretCall(scope: Scope, node: CallNode, place: string)
   // Await both promises. Otherwise a branch that awaited only the id would leave the call itself unawaited.
   const [value] = await Promise.all([outcome, told]);
   return value;
+}
+
+/** The winner names a sleep, so that a replay with another winner is detected. */
+export async function interpretRace(
+  scope: Scope,
+  { program, ms, stepMs }: RecordedRaceNode,
+  place: string,
+): Promise<string> {
+  const { ctx, host } = scope;
+  const { ref, key } = addressOf(scope, program.target, place);
+  const step = ledgerStep(scope, place, (signal) => host.sleepInStep(stepMs, signal));
+  const winner = await ctx.race(
+    [
+      ctx.call(ref, ...key, program).then(() => "call"),
+      ctx.sleep(duration(ms)).then(() => "sleep"),
+      ctx.run(place, step).then(() => "step"),
+    ],
+    { cancelLosers: true },
+  );
+  await ctx.sleep(duration(1), `${winner} won at ${place}`);
+  return place;
 }
 
 /** Sends a call, and returns the results of the follow-up operations in `node.after`. */

@@ -5,7 +5,13 @@
 
 import { CancelledError, PauseError, RetryableError, TerminalError } from "@holdfast/sdk";
 
-import { interpretCall, interpretDeadlock, interpretForeign, interpretSend } from "./interpret-calls.ts";
+import {
+  interpretCall,
+  interpretDeadlock,
+  interpretForeign,
+  interpretRace,
+  interpretSend,
+} from "./interpret-calls.ts";
 import {
   interpretBroken,
   interpretFlicker,
@@ -59,8 +65,12 @@ export function within(place: string, index: number | string): string {
   return place === "" ? String(index) : `${place}.${index}`;
 }
 
-async function interpret(scope: Scope, node: Node, place: string): Promise<unknown> {
+function interpret(scope: Scope, node: Node, place: string): Promise<unknown> {
   for (const verb of verbsOf(node)) note(scope, verb);
+  return perform(scope, node, place);
+}
+
+async function perform(scope: Scope, node: Node, place: string): Promise<unknown> {
   switch (node.kind) {
     case "run":
       return interpretRun(scope, node, place);
@@ -104,6 +114,10 @@ async function interpret(scope: Scope, node: Node, place: string): Promise<unkno
       return loop(scope, node, place);
     case "try":
       return attempt(scope, node, place);
+    case "cleanup":
+      return scope.ctx.cleanup((ctx) => interpretBody({ ...scope, ctx }, node.body, place));
+    case "recorded-race":
+      return interpretRace(scope, node, place);
     case "throw":
       return fail(scope, node, place);
     case "broken":

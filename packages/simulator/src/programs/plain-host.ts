@@ -75,6 +75,7 @@ export abstract class PlainHost implements ProgramHost {
     const kinds = {
       go: "exclusive",
       pull: "exclusive",
+      strict: "exclusive",
       look: "shared",
       run: "run",
       aside: "shared",

@@ -28,7 +28,7 @@ export type Given = {
 /** The handlers in `services.ts`. `pull` is `go` with lazy state. `look` and `aside` are shared handlers. */
 export type Target =
   | { readonly service: "plain" }
-  | { readonly service: "thing"; readonly key: string; readonly handler: "go" | "pull" | "look" }
+  | { readonly service: "thing"; readonly key: string; readonly handler: "go" | "pull" | "strict" | "look" }
   | { readonly service: "flow"; readonly key: string; readonly handler: "run" | "aside" };
 
 /** A placeholder for a unique workflow key, which is derived from the caller's id and the place of the call. */
@@ -67,6 +67,8 @@ type NodeOfKind =
   | OverlapNode
   | LoopNode
   | TryNode
+  | CleanupNode
+  | RecordedRaceNode
   | ThrowNode
   | BrokenNode
   | LibraryNode
@@ -265,6 +267,17 @@ export type BranchesNode = {
   readonly kind: "branches";
   readonly join: "all" | "race" | "any" | "all-settled";
   readonly branches: ReadonlyArray<readonly Node[]>;
+};
+
+/** Runs its body through `ctx.cleanup`. */
+export type CleanupNode = { readonly kind: "cleanup"; readonly body: readonly Node[] };
+
+/** A `ctx.race` between a call, a sleep of `ms` and a step of `stepMs`, which cancels the losers. */
+export type RecordedRaceNode = {
+  readonly kind: "recorded-race";
+  readonly program: Program;
+  readonly ms: number;
+  readonly stepMs: number;
 };
 
 /** Starts `first`, runs `meanwhile`, and only then awaits `first`. */

@@ -88,6 +88,7 @@ export function programServices(
   const thing = object("thing", options, {
     go: exclusive,
     pull: handler({ lazyState: version === 1 }, exclusive),
+    strict: handler({ cancellation: "strict" }, exclusive),
     look: shared({}, (ctx: SharedContext, program: Program) =>
       run({ ctx, host, given: program.given ?? {}, view: ctx.state }, program),
     ),

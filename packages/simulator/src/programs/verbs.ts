@@ -91,8 +91,15 @@ export const VERBS = [
   "undo",
 ] as const;
 
-/** Verbs that only the "cancels" theme generates. Coverage does not require them. */
-type CancelVerb = "throw-always" | "throw-on-replay" | "error-wrapped" | "cancel-signal" | "late-wait";
+/** Verbs that only the "cancels" and "callees" themes generate. Coverage does not require them. */
+type CancelVerb =
+  | "throw-always"
+  | "throw-on-replay"
+  | "error-wrapped"
+  | "cancel-signal"
+  | "late-wait"
+  | "cleanup"
+  | "recorded-race";
 
 /** Verbs that only the "streams" theme generates. Coverage does not require them. */
 type StreamVerb =
@@ -166,6 +173,8 @@ export function verbsOf(node: Node): readonly Verb[] {
     case "increment":
     case "overlap":
     case "late-wait":
+    case "cleanup":
+    case "recorded-race":
     case "loop":
     case "unstable":
       return [node.kind];
@@ -194,7 +203,12 @@ function callVerbs(node: CallNode): readonly Verb[] {
   return verbs;
 }
 
-const OBJECT_CALLS = { go: "call-object", pull: "call-object-lazy", look: "call-object-shared" } as const;
+const OBJECT_CALLS = {
+  go: "call-object",
+  pull: "call-object-lazy",
+  strict: "call-object",
+  look: "call-object-shared",
+} as const;
 
 function sendVerbs(node: SendNode): readonly Verb[] {
   const { service } = node.program.target;
