@@ -108,8 +108,8 @@ export const serverMutants: readonly Mutant[] = [
     name: "failed-step-kept",
     breaks: "A restart from the failed step keeps its failure, and fails again.",
     file: `${RESTART}restart-point.ts`,
-    find: "dropped: [...results, ...stale, ...cancels],",
-    replace: "dropped: [...stale, ...cancels],",
+    find: "dropped: [...results, ...stale, ...cancels,",
+    replace: "dropped: [...stale, ...cancels,",
   },
   {
     name: "undone-step-kept",
