@@ -32,3 +32,9 @@ export const accounting = service("accounting", {
     ctx.run("insert", () => ledger.insert(payments)),
   ),
 });
+
+export const reminders = service("reminders", {
+  remind: handler({ cancelOn: paid }, (ctx: Context, email: string) =>
+    ctx.run("send", () => smtp.send(email, "Your order is still unpaid.")),
+  ),
+});

@@ -20,7 +20,7 @@ import { fillCart } from "./client.ts";
 import { cart, mail, signup } from "./definitions.ts";
 import { copyOnce, openWithConsole } from "./embedded.ts";
 import { baskets, stocks } from "./errors.ts";
-import { accounting, fulfillment, receipts, tills } from "./events.ts";
+import { accounting, fulfillment, receipts, reminders, tills } from "./events.ts";
 import { database, domains, sites } from "./fencing.ts";
 import { bank, certificates, compiler, ledger, mirrors, s3, smtp, stock, warehouse } from "./outside.ts";
 import { checkout } from "./replay.ts";
@@ -549,6 +549,19 @@ test("an event reaches a subscriber, a batch and a waiting workflow once", async
   assert.deepEqual(
     insert.mock.calls.map((call) => call.arguments[0]?.length),
     [2],
+  );
+});
+
+test("a payment cancels the reminder of its order", async (t) => {
+  await using engine = await open([tills, reminders]);
+  const send = t.mock.method(smtp, "send");
+  for (const group of ["o1", "o2"])
+    await engine.send(reminders.remind, `${group}@example.com`, { delay: "1d", group });
+  await engine.call(tills.pay, "o1");
+  await engine.advance("2d");
+  assert.deepEqual(
+    send.mock.calls.map((call) => call.arguments[0]),
+    ["o2@example.com"],
   );
 });
 
