@@ -8,7 +8,7 @@ import type { RaceOptions } from "../context.ts";
 import { RACE_OPTIONS } from "../definition/option-names.ts";
 import { CancelledError, shown, UsageError } from "../errors.ts";
 import type { Entry } from "../replay/commands.ts";
-import { excuseRejection, linkOf } from "../replay/derived-promise.ts";
+import { discountUses, excuseRejection, linkOf } from "../replay/derived-promise.ts";
 import { DurablePromise, type Operation } from "../replay/operations.ts";
 import { checkOptionNames } from "../replay/option-warnings.ts";
 import type { RunStep } from "../replay/run-step.ts";
@@ -18,8 +18,6 @@ import { DurableNamedPromise } from "./named-promise.ts";
 interface Contestant {
   readonly promise: Promise<unknown>;
   readonly operation: Operation;
-  /** The uses of the operation that `promise` accounts for. Any further use belongs to code outside the race. */
-  readonly uses: number;
 }
 
 export function race(
@@ -55,8 +53,7 @@ function contestantOf(value: unknown, index: number): Contestant {
   const operation =
     promise instanceof DurablePromise ? promise.operation : (link?.source as Operation | undefined);
   if (promise !== value) excuseRejection(promise);
-  if (operation !== undefined && operation.kind !== "state")
-    return { promise, operation, uses: link?.uses ?? 0 };
+  if (operation !== undefined && operation.kind !== "state") return { promise, operation };
   throw new UsageError(
     `ctx.race cannot use the item at index ${index} (${shown(value)}). Pass the promise of one step, call, sleep or wait, optionally with .then(). ` +
       "To race an async function, a transaction or another race, move it into a handler and pass ctx.call.",
@@ -69,6 +66,7 @@ async function run(
   contestants: readonly Contestant[],
   cancelledBy: Entry | undefined,
 ): Promise<unknown> {
+  for (const { promise } of contestants) discountUses(promise);
   let first = earliest(session, contestants);
   if (first === undefined) {
     // The session delivers one result at a time, so the losers are paused before a second one can arrive.
@@ -86,9 +84,9 @@ async function run(
   session.namedSignals.deliverTo(part);
   // Count the race as a use now, so that another race of this round does not pause the winner.
   winner.operation.use();
-  for (const { operation, uses } of contestants) {
+  for (const { operation } of contestants) {
     if (operation === winner.operation) continue;
-    if (operation.uses === uses && (operation.races?.size ?? 0) === 0)
+    if (operation.uses === 0 && (operation.races?.size ?? 0) === 0)
       for (const each of operation.parts) session.pause(each);
     if (cancelledBy !== undefined) cancel(session, operation, cancelledBy);
   }
@@ -102,7 +100,10 @@ function earliest({ namedSignals }: Session, contestants: readonly Contestant[])
   for (const contestant of contestants) {
     for (const part of contestant.operation.parts) {
       const position = part.position ?? namedSignals.positionFor(part);
-      if (position !== undefined && (first === undefined || position < first.position))
+      if (position === undefined) continue;
+      // A message that a loser has returned is also available to other waits. The loser can receive no other one.
+      const isOwn = position === part.position && first?.part.position === undefined;
+      if (first === undefined || position < first.position || (position === first.position && isOwn))
         first = { contestant, part, position };
     }
   }

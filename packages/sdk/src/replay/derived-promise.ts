@@ -7,14 +7,16 @@
  */
 
 export interface Source {
+  uses: number;
   /** Called for each `await` or `then` on the operation's promise, or on a promise that derives from it. */
   use(): void;
 }
 
 interface Link {
   readonly source: Source;
-  /** The number of uses of the source that it took to derive this promise. */
-  readonly uses: number;
+  /** The uses of the source that it took to derive this promise from `parent`, until `discountUses` clears them. */
+  uses: number;
+  readonly parent: Link | undefined;
 }
 
 const LINK = Symbol("link");
@@ -38,16 +40,29 @@ const PROTOTYPE = {
 };
 
 function extend({ [LINK]: link }: Derived, next: Promise<unknown>, uses: number): Promise<unknown> {
-  return link === undefined ? next : derive(next, link.source, link.uses + uses);
+  return link === undefined ? next : derive(next, link.source, uses, link);
 }
 
-export function derive<Value>(promise: Promise<Value>, source: Source, uses: number): Promise<Value> {
-  (Object.setPrototypeOf(promise, PROTOTYPE) as Derived)[LINK] = { source, uses };
+export function derive<Value>(
+  promise: Promise<Value>,
+  source: Source,
+  uses: number,
+  parent?: Link,
+): Promise<Value> {
+  (Object.setPrototypeOf(promise, PROTOTYPE) as Derived)[LINK] = { source, uses, parent };
   return promise;
 }
 
 export function linkOf(value: unknown): Link | undefined {
   return (value as Derived | null | undefined)?.[LINK];
+}
+
+/** Call for each item of a race. The uses that remain then belong to code outside all races. */
+export function discountUses(item: Derived): void {
+  for (let link = item[LINK]; link !== undefined; link = link.parent) {
+    link.source.uses -= link.uses;
+    link.uses = 0;
+  }
 }
 
 /** Prevents the runtime from reporting a rejection that the handler may still await. It does not count as a use. */

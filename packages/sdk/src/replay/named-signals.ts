@@ -123,6 +123,9 @@ export class NamedSignals {
       return () => {
         operation.round = this.#progress.round;
         if (!operation.isSettled) this.add(name, operation);
+        // If the timeout has passed during the pause, a message that preceded it still counts.
+        if ((this.positionFor(operation) ?? Infinity) < (operation.timeout?.position ?? 0))
+          this.deliverTo(operation);
       };
     }
     waits.consumed -= 1;

@@ -114,7 +114,7 @@ export class Operation<Value = unknown> {
   timeout: Operation | undefined = undefined;
   /** The position of the result among the journal's notifications. `Infinity` if a cancellation rejected the operation. */
   position: number | undefined = undefined;
-  /** How often code has called `await` or `then` on `promise`, or on a promise that derives from it. */
+  /** How often code has called `await` or `then` on `promise`, or on a promise that derives from it. See `discountUses`. */
   uses = 0;
   /** The callbacks of the undecided races that contain the operation. */
   races: Set<() => void> | undefined = undefined;
@@ -169,7 +169,7 @@ export class Operation<Value = unknown> {
     const { timeout } = this;
     if (timeout?.position !== undefined && timeout.position < (this.position ?? 0)) timeout.resume();
     this.resume();
-    timeout?.resume();
+    if (this.position === undefined) timeout?.resume();
   }
 
   enterRace(onResult: () => void): void {

@@ -86,6 +86,21 @@ for (const replay of [{}, { replay: "always" }]) {
           assert.deepEqual(result, ["a1", "b1", "b2", "c1"]);
         });
 
+        it(`a ${form} loser consumes nothing if each of its races converts it`, async () => {
+          const { result } = await play(
+            async (ctx) => {
+              const b = next(ctx, "b");
+              await ctx.race([next(ctx, "a"), b.then(String)]);
+              await ctx.race([next(ctx, "a"), b.then(String)]);
+              await ctx.sleep("1h");
+              return await next(ctx, "b");
+            },
+            ["a1", "a2", "b1"],
+            options,
+          );
+          assert.equal(result, "b1");
+        });
+
         it(`a ${form} loser returns a message that it received before the race`, async () => {
           const { result } = await play(
             async (ctx) => {
@@ -99,6 +114,33 @@ for (const replay of [{}, { replay: "always" }]) {
           assert.deepEqual(result, ["a1", "b1"]);
         });
       }
+
+      it("a loser that is awaited again times out only if its message was late", async () => {
+        const { result } = await play(
+          async (ctx) => {
+            const [b, c] = [wait(ctx, "b", { timeout: "150s" }), wait(ctx, "c", { timeout: "150s" })];
+            await ctx.race([wait(ctx, "a"), b, c]);
+            await ctx.sleep("1h");
+            return [(await b).value, (await c).reason, await wait(ctx, "c")];
+          },
+          ["a1", "b1", "c1"],
+          options,
+        );
+        assert.deepEqual(result, ["b1", "timeout", "c1"]);
+      });
+
+      it("a loser takes its own message back before another item of the race can", async () => {
+        const { result } = await play(
+          async (ctx) => {
+            const [a, b] = [wait(ctx, "a"), wait(ctx, "b")];
+            await ctx.sleep("1h");
+            return [await ctx.race([a, b]), await ctx.race([wait(ctx, "b"), b]), await b];
+          },
+          ["a1", "b1"],
+          options,
+        );
+        assert.deepEqual(result, ["a1", "b1", "b1"]);
+      });
 
       it("a loser that another branch awaits keeps waiting", async () => {
         const { result } = await play(
