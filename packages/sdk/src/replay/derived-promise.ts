@@ -8,6 +8,8 @@
 
 export interface Source {
   uses: number;
+  /** See `StrictRule.throttle`. */
+  readonly throttle: (() => Promise<void> | undefined) | undefined;
   /** Called for each `await` or `then` on the operation's promise, or on a promise that derives from it. */
   use(): void;
 }
@@ -25,12 +27,19 @@ type Derived = Promise<unknown> & { [LINK]?: Link | undefined };
 
 const PROTOTYPE = {
   __proto__: Promise.prototype,
-  get constructor(): PromiseConstructor {
-    linkOf(this)?.source.use();
-    return Promise;
+  get constructor(): PromiseConstructor | undefined {
+    const source = linkOf(this)?.source;
+    source?.use();
+    // Without a constructor, `await` calls `then`.
+    return source?.throttle === undefined ? Promise : undefined;
   },
   // oxlint-disable-next-line unicorn/no-thenable -- this is the prototype of a promise
   then(this: Derived, ...callbacks: Parameters<Derived["then"]>): Promise<unknown> {
+    const delay = this[LINK]?.source.throttle?.();
+    if (delay !== undefined) {
+      excuseRejection(this);
+      return delay.then(() => Promise.prototype.then.apply(this, callbacks));
+    }
     return extend(this, Promise.prototype.then.apply(this, callbacks), 1);
   },
   finally(this: Derived, callback?: () => void): Promise<unknown> {

@@ -80,7 +80,8 @@ export function transaction<Db extends Database, Output>(
   const { isolationLevel, readOnly, undo, ...limits } = optionsFrom(withRecordedDurations(session, options));
   const plan = { session, db: driver, name: name.toWellFormed(), isolationLevel, work: work as Plan["work"] };
   session.environment.onStep?.(plan.name, work);
-  if (readOnly === true)
+  // A stopped handler needs the rejected operation itself, which throttles a loop that ignores the error.
+  if (readOnly === true || session.isStopped)
     return session.run(plan.name, (step) => read(plan, step), limits, transaction) as Promise<Output>;
   return start({ ...plan, tickets: Tickets.of(driver) }, limits, undo) as Promise<Output>;
 }

@@ -1,14 +1,16 @@
 /** Tests `cancellation: "strict"` and `ctx.cleanup`. */
 import assert from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
 import { describe, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
-import { event, handler, object, service, TerminalError } from "@holdfast/sdk";
+import { event, handler, object, service, TerminalError, transaction } from "@holdfast/sdk";
 
 import { createTestEngine } from "./test-engine.ts";
 
 const STRICT = { cancellation: "strict" };
 const ignore = () => {};
+const database = new DatabaseSync(":memory:");
 const ping = event("ping");
 
 /** Runs a strict object handler until it waits, cancels it, and returns the error that a caller catches. */
@@ -120,6 +122,9 @@ for (const [kind, body] of Object.entries({
   step: (ctx) => ctx.run("poll", ignore),
   "state write": (ctx) => (ctx.state.set("a", 1), ctx.sleep("1s")),
   "earlier wait": (_, earlier) => earlier,
+  "wait with a timeout": (_, __, timed) => timed,
+  "Promise.race": (ctx, _, timed) => Promise.race([timed, ctx.sleep("1s")]),
+  transaction: (ctx) => transaction(ctx, database, "debit", ignore),
   "step with cleanup": (ctx) =>
     ctx.run("poll", ignore).finally(() => ctx.cleanup((c) => c.run("release", ignore))),
 })) {
@@ -129,12 +134,13 @@ for (const [kind, body] of Object.entries({
       async (ctx) => {
         await ctx.run("reserve", ignore, { undo: () => void (isUndone = true) });
         const earlier = ctx.sleep("1h");
-        await earlier.catch(ignore);
-        for (;;) {
+        const timed = ctx.signal("stop", { timeout: "1h" });
+        await Promise.allSettled([earlier, timed]);
+        while (longest <= 2_000) {
           if (streak++ === 0) void setImmediate().then(() => (streak = 0));
           longest = Math.max(longest, streak);
           try {
-            await body(ctx, earlier);
+            await body(ctx, earlier, timed);
           } catch {
             // The handler swallows the cancellation.
           }
