@@ -78,6 +78,7 @@ export class Ending {
   readonly #steps: Steps;
   #hasCancelledCalls = false;
   #hasEndedCalls = false;
+  #hasLoggedAbandonment = false;
 
   constructor(
     host: Host,
@@ -110,10 +111,15 @@ export class Ending {
     this.#conclude(this.#outcomeOf(result)).catch((error: unknown) => this.#host.failWith(error));
   }
 
-  /** Ends a stopped handler that has neither returned nor thrown. */
+  /** Ends a stopped handler without waiting for its remaining branches. */
   abandon(why?: string): void {
-    if (why !== undefined && !this.hasBegun)
-      logWarning(this.#host, `the cancelled handler was abandoned, because ${why}.`);
+    if (why !== undefined && !this.#hasLoggedAbandonment) {
+      this.#hasLoggedAbandonment = true;
+      logWarning(
+        this.#host,
+        `the cancelled handler was abandoned, because ${why}. Its remaining cleanup may not run.`,
+      );
+    }
     this.finish({ kind: "returned", value: undefined });
   }
 

@@ -154,6 +154,16 @@ for (const [kind, body] of Object.entries({
   });
 }
 
+it("a branch that is abandoned after the handler has thrown is reported once", async () => {
+  const { logged } = await stopped((ctx) => {
+    const poll = async () => {
+      for (;;) await ctx.sleep("1h").catch(() => ctx.cleanup((c) => c.run("release", ignore)));
+    };
+    return Promise.all([ctx.sleep("1h"), poll(), poll()]);
+  });
+  assert.equal(logged.match(/was abandoned/g)?.length, 1);
+});
+
 it("a cleanup that uses the wrong context is reported", async () => {
   const { logged } = await stopped((ctx) =>
     ctx.sleep("1h").finally(() => ctx.cleanup(() => ctx.run("release", ignore))),
