@@ -90,3 +90,8 @@ test("a signal recorded by an older engine goes to the oldest wait, as it origin
   const now = drive(twice, { engine: { signals: [newest("tick", 1)], choose } });
   assert.deepEqual(valueOf(await now.engine.run()), ["second", 1]);
 });
+
+test("JSON.stringify accepts an awakeable", async () => {
+  const { engine } = drive((ctx) => JSON.stringify(ctx.awakeable()));
+  assert.match(String(valueOf(await engine.attempt())), /"id":/);
+});

@@ -22,7 +22,17 @@ export class DurablePromise<Value> extends Promise<Value> {
   /** The counter of outcomes that the handler has received, and its value when this promise was last awaited. */
   receipts: Receipts | undefined = undefined;
   receiptsBefore = 0;
-  operation: Operation | undefined = undefined;
+  /** Private, because `JSON.stringify` would fail on the cycle. */
+  readonly #operation: Operation | undefined;
+
+  constructor(executor: ConstructorParameters<typeof Promise<Value>>[0], operation?: Operation) {
+    super(executor);
+    this.#operation = operation;
+  }
+
+  get operation(): Operation | undefined {
+    return this.#operation;
+  }
 
   /** `then` and the combinators return native promises. */
   static override get [Symbol.species](): PromiseConstructor {
@@ -134,9 +144,8 @@ export class Operation<Value = unknown> {
     this.promise = new DurablePromise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;
-    });
+    }, this as Operation);
     this.exposed = this.promise;
-    this.promise.operation = this as Operation;
   }
 
   /** The operations whose result ends the wait for this one. */
