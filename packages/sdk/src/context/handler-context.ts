@@ -99,6 +99,7 @@ export class HandlerContext implements Context {
   /** The context that the handler received. The context of `cleanup` shares its counters and caches. */
   readonly #root: HandlerContext;
   #cleanup: HandlerContext | undefined = undefined;
+  #cleanupSignal: AbortSignal | undefined = undefined;
   #nextSignal: number;
   #random: SeededRandom | undefined = undefined;
   #headers: ReadonlyMap<string, string> | undefined = undefined;
@@ -186,7 +187,9 @@ export class HandlerContext implements Context {
   }
 
   get cancelSignal(): AbortSignal {
-    return this.#root === this ? this.#session.cancelSignal : new AbortController().signal;
+    return this.#root === this
+      ? this.#session.cancelSignal
+      : (this.#cleanupSignal ??= new AbortController().signal);
   }
 
   get log(): Log {
@@ -397,7 +400,12 @@ export class HandlerContext implements Context {
       throw new UsageError('ctx.cleanup requires a function: ctx.cleanup((c) => c.run("release", release)).');
     const { strict, program } = session;
     if (strict === undefined) {
-      if (program.cancellation !== "strict" && program.warnings !== false) warnOfUnprotectedCleanup(session);
+      if (
+        session.environment.isDevelopment === true &&
+        program.cancellation !== "strict" &&
+        program.warnings !== false
+      )
+        warnOfUnprotectedCleanup(session);
       // Add no microtask, so that an invocation from before the handler became strict replays in its recorded order.
       const result = work(this as never);
       return result instanceof Promise ? (result as Promise<Output>) : Promise.resolve(result);

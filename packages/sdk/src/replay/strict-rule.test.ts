@@ -126,3 +126,18 @@ test("code that changes the winner of a race does not replay", async () => {
   await engine.attempt();
   assert.match(errorIn(await replay(run(1), engine.journal).attempt()).message, /winner of a ctx.race/);
 });
+
+test("the context of a cleanup has one cancelSignal", async () => {
+  const { engine } = drive(
+    strict((ctx) => ctx.cleanup((c) => new Set([c.cancelSignal, c.cancelSignal]).size)),
+  );
+  assert.equal(valueOf(await engine.attempt()), 1);
+});
+
+test("an unprotected cleanup is reported only in development", async () => {
+  for (const isDevelopment of [false, true]) {
+    const { engine, logged } = drive((ctx) => ctx.cleanup(ignore), { environment: { isDevelopment } });
+    await engine.attempt();
+    assert.equal(logged.length, Number(isDevelopment));
+  }
+});
