@@ -559,10 +559,8 @@ test("a payment cancels the reminder of its order", async (t) => {
     await engine.send(reminders.remind, `${group}@example.com`, { delay: "1d", group });
   await engine.call(tills.pay, "o1");
   await engine.advance("2d");
-  assert.deepEqual(
-    send.mock.calls.map((call) => call.arguments[0]),
-    ["o2@example.com"],
-  );
+  const recipients = send.mock.calls.map((call) => call.arguments[0]);
+  assert.deepEqual(recipients, ["o2@example.com"]);
 });
 
 test("every example in the manual is part of a program, and all of its code has run", async () => {
