@@ -107,6 +107,12 @@ export class Ending {
   /** Call when the handler has returned or thrown. */
   finish(result: Outcome): void {
     if (this.#host.isOver || this.hasBegun) return;
+    const { strict } = this.#host;
+    if (result.kind === "returned" && strict?.isCleaningUp === true && strict.error === undefined) {
+      // The handler counts as running until its cleanup has finished. Neither promise can be rejected.
+      void strict.whenIdle().then(() => this.finish(result));
+      return;
+    }
     this.hasBegun = true;
     this.#conclude(this.#outcomeOf(result)).catch((error: unknown) => this.#host.failWith(error));
   }
@@ -115,6 +121,7 @@ export class Ending {
   abandon(why?: string): void {
     if (why !== undefined && !this.#hasLoggedAbandonment) {
       this.#hasLoggedAbandonment = true;
+      this.#host.strict?.failures.push(`any remaining cleanup: the handler was abandoned, because ${why}`);
       logWarning(
         this.#host,
         `the cancelled handler was abandoned, because ${why}. Its remaining cleanup may not run.`,
@@ -147,7 +154,6 @@ export class Ending {
     if (outcome.kind === "threw") return host.failWith(outcome.error);
     const { strict } = host;
     if (outcome.kind === "failed") this.#steps.abandon(outcome.error);
-    else if (strict?.isCleaningUp === true) await strict.finish();
     else strict?.close();
     this.reportsLateCall = strict?.isOpen !== true;
     // An attempt may have been lost between its output and its End message. Schemas may give different results now, and a

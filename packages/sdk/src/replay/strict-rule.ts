@@ -16,7 +16,7 @@ import { neverSettles, type Operation } from "./operations.ts";
 const THROWS_PER_SLICE = 1_000;
 const THROWS_MAX = 100_000;
 /** How often a handler may clean up and then continue its work, in addition to once per interrupted operation. */
-const RETRIES_MAX = 100;
+const RETRIES_MAX = 1_000;
 const TICK_MS = 2_000;
 /** The number of ticks without cleanup, and the number of those with an error, after which the handler is abandoned. */
 const IDLE_TICKS_MAX = 30;
@@ -40,7 +40,7 @@ export class StrictRule {
   error: CancelledError | undefined = undefined;
   /** False once no more cleanup can start. */
   isOpen = true;
-  /** One message for each cleanup that threw after the handler was stopped. */
+  /** One message for each cleanup that threw or could not run after the handler was stopped. */
   readonly failures: string[] = [];
   readonly #host: StrictHost;
   readonly #ending: Ending;
@@ -120,11 +120,7 @@ export class StrictRule {
     const cleanup = run();
     this.#track(cleanup);
     // Return a promise without a rejection handler, so that an error that nobody awaits is logged.
-    return cleanup.catch((error: unknown) => {
-      if (this.error !== undefined)
-        this.failures.push(`cleanup: ${error === this.error ? USED_CTX : messageOf(error)}`);
-      throw error;
-    });
+    return cleanup.then((value) => value);
   }
 
   #track(work: Promise<unknown>): void {
@@ -136,11 +132,20 @@ export class StrictRule {
       this.#onIdle?.();
       if (this.error !== undefined) this.#followJournal();
     };
-    work.then(untrack, untrack);
+    work.then(untrack, (error: unknown) => {
+      if (this.error !== undefined)
+        this.failures.push(`cleanup: ${error === this.error ? USED_CTX : messageOf(error)}`);
+      untrack();
+    });
   }
 
-  /** Call when the handler has ended. Resolves when no cleanup is running, and no branch can start one. */
-  async finish(beforeWaiting?: () => void): Promise<void> {
+  /** Resolves when the running cleanup has finished. Only the most recent call does. */
+  whenIdle(): Promise<void> {
+    return new Promise((resolve) => (this.#onIdle = resolve));
+  }
+
+  /** Call when the handler has failed. Resolves when no cleanup is running, and no branch can start one. */
+  async finish(beforeWaiting: () => void): Promise<void> {
     while (this.isOpen) {
       await this.#host.inTurn(Promise.resolve());
       for (const { isCleanup, isPaused, kind, promise } of this.#operations.unsettled())
@@ -148,8 +153,8 @@ export class StrictRule {
           this.#track(promise);
       if (this.#yield !== undefined) continue;
       if (this.#running === 0) return this.close();
-      beforeWaiting?.();
-      await new Promise<void>((resolve) => (this.#onIdle = resolve));
+      beforeWaiting();
+      await this.whenIdle();
     }
   }
 

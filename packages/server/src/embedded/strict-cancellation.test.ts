@@ -161,7 +161,8 @@ it("a branch that is abandoned after the handler has thrown is reported once", a
     };
     return Promise.all([ctx.sleep("1h"), poll(), poll()]);
   });
-  assert.equal(logged.match(/was abandoned/g)?.length, 1);
+  assert.equal(logged.match(/cancelled handler was abandoned/g)?.length, 1);
+  assert.match(logged, /not undone: any remaining cleanup/);
 });
 
 it("a cleanup that uses the wrong context is reported", async () => {
@@ -188,4 +189,22 @@ it("the test engine warns about a swallowed cancellation, unless that is turned 
     /succeeded after a cancellation.*"strict"/,
   );
   assert.equal((await stopped(run, { rule: { warnings: false } })).logged, "");
+});
+
+it("a handler that returns waits for its cleanup", async () => {
+  const cleanUp = (ctx) =>
+    ctx.cleanup(async (c) => {
+      await c.sleep("1h");
+      c.state.set(await ctx.run("name", () => "released"), true);
+    });
+  const { error, keys } = await stopped((ctx) => void cleanUp(ctx), { cancels: false });
+  assert.deepEqual([error, keys], [undefined, ["released"]]);
+});
+
+it("the failure of a cleanup step that was never awaited is reported", async () => {
+  const release = () => Promise.reject(new TerminalError("locked"));
+  const { logged } = await stopped((ctx) =>
+    ctx.sleep("1h").finally(() => ctx.cleanup((c) => void c.run("release", release))),
+  );
+  assert.match(logged, /not undone: cleanup: TerminalError: locked/);
 });
