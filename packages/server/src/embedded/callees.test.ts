@@ -4,6 +4,7 @@ import { test } from "node:test";
 
 import { handler, object, service, TerminalError } from "@holdfast/sdk";
 
+import { checkInvocations } from "../admin/check/check.ts";
 import { createTestEngine } from "./test-engine.ts";
 import { FROM_FAILED, restart, restartFailures } from "./testing/bank.ts";
 import { rowOf } from "./testing/semantics-harness.ts";
@@ -159,3 +160,24 @@ test("a failed caller with an abandoned step gives up the slot that its callee n
   await engine.advance("10m 20s");
   assert.equal(rowOf(engine, invocationId).result?.failure.message, "too slow");
 });
+
+for (const cancellation of ["once", "strict"])
+  test(`a replay check accepts a ${cancellation} handler that is waiting for its callees`, async () => {
+    const jobs = service("jobs", {
+      child: (ctx) => ctx.sleep("1d").catch(() => ctx.sleep("1h")),
+      parent: handler({ cancellation }, async (ctx) => {
+        await ctx.run("reserve", () => 1, { undo: () => {} });
+        await ctx.race([ctx.call(jobs.child), ctx.sleep("1s")]);
+        throw new TerminalError("too slow");
+      }),
+    });
+    await using engine = await createTestEngine({ services: [jobs], log: () => {} });
+    await engine.send(jobs.parent);
+    await engine.advance("10m");
+    const { tables } = engine.engine;
+    const report = await checkInvocations(
+      engine.engine,
+      tables.deployments.get(tables.service("jobs").deployment),
+    );
+    assert.deepEqual([report.total, report.goOn], [2, 2]);
+  });

@@ -256,15 +256,20 @@ function isDeadlock(state: ModelState, waiter: ModelInvocation, target: ModelInv
  */
 function circleOf(state: ModelState, waiter: ModelInvocation, target: ModelInvocation): string[] | undefined {
   const seen = new Set<string>();
-  const todo = [{ id: target.id, isBreakable: usesHoldfastSdk(waiter), chain: [target.id] }];
+  const todo: Array<{ invocation: ModelInvocation; isBreakable: boolean; chain: string[] }> = [];
+  // If there are several cycles, the order of the search decides which cancelled call is released.
+  const add = (id: string, wasBreakable: boolean, before: readonly string[]): void => {
+    const invocation = state.invocations.get(id);
+    if (invocation === undefined) return;
+    const isBreakable = wasBreakable || usesHoldfastSdk(invocation);
+    if (!seen.has(`${id} ${isBreakable}`)) todo.push({ invocation, isBreakable, chain: [...before, id] });
+    seen.add(`${id} ${isBreakable}`);
+  };
+  add(target.id, usesHoldfastSdk(waiter), []);
   for (let one = todo.pop(); one !== undefined; one = todo.pop()) {
-    const invocation = state.invocations.get(one.id);
-    const isBreakable = one.isBreakable || (invocation !== undefined && usesHoldfastSdk(invocation));
-    if (one.id === waiter.id && isBreakable) return one.chain;
-    const visit = `${one.id} ${isBreakable}`;
-    if (seen.has(visit) || invocation === undefined || invocation === waiter) continue;
-    seen.add(visit);
-    for (const id of waitedFor(state, invocation)) todo.push({ id, isBreakable, chain: [...one.chain, id] });
+    const { invocation, isBreakable, chain } = one;
+    if (invocation !== waiter) for (const id of waitedFor(state, invocation)) add(id, isBreakable, chain);
+    else if (isBreakable) return chain;
   }
   return undefined;
 }

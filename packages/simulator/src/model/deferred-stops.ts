@@ -14,7 +14,10 @@ import { callersOf, forward, taskFor, pendingStop, push, runLater, withdraw, typ
 export function runStack(state: ModelState, stack: Stack): void {
   for (;;) {
     const next = state.tasks.findLast((each) => each.stack === stack.name);
-    if (next === undefined) return;
+    if (next === undefined) {
+      state.propagating = state.propagating.filter((each) => each.stack !== stack.name);
+      return;
+    }
     withdraw(state, (each) => each === next);
     const { kind, ...call } = next.task;
     if (kind === "probe") probe(state, { kind: "wait-probe", call, ahead: [call.subject], visited: [] });

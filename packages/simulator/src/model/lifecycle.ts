@@ -53,6 +53,7 @@ import {
 import { startText } from "./start-text.ts";
 import { closeExecutions, endStreams } from "./streams.ts";
 import {
+  cancelsOwnCallees,
   defer,
   forward,
   leavesOf,
@@ -211,7 +212,7 @@ export function answer(
 /** Completes an invocation. If a deferred cancellation or kill was about to reach the invocation, its callees are still stopped. */
 export function complete(state: ModelState, invocation: ModelInvocation, result: Result): void {
   const stop = pendingStop(state, invocation);
-  if (stop !== undefined)
+  if (stop === "kill" || (stop === "cancel" && !cancelsOwnCallees(invocation)))
     defer(state, stop === "kill" ? stopsOf(stop, invocation, callees(invocation)) : cancelsOf(invocation));
   recordOutcome(state, invocation, withTimeoutReason(invocation, result));
 }
@@ -437,7 +438,7 @@ export function tellHeldCancel(state: ModelState, invocation: ModelInvocation): 
   const { awaiting, journal } = invocation;
   if (invocation.cancel !== "held" || invocation.status !== "suspended" || awaiting === undefined) return;
   const cleanUp = journal
-    .slice(journal.findLastIndex(({ message }) => message === CANCEL))
+    .slice(journal.findLastIndex(({ cause }) => cause === "cancel"))
     .flatMap(({ message }) => (isCommandType(message.type) ? [completionIdOf(message)] : []));
   const isCleaningUp =
     awaiting.completions.some((id) => cleanUp.includes(id)) ||

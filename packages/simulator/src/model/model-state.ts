@@ -319,6 +319,8 @@ export class ModelState {
   readonly links = new Map<number, ModelLink>();
   /** The deferred tasks. The last task of a stack runs first. */
   tasks: ModelTask[] = [];
+  /** The invocations whose cancellation or kill is being propagated by a stack that has yet to run. */
+  propagating: Array<{ readonly stack: string; readonly id: string }> = [];
   /** Set while a local call creates its callee, which does not have the caller among its waiters yet. */
   newCall: { readonly caller: string; readonly callee: string; readonly isCleanup: boolean } | undefined;
   /** The messages of the current record. */

@@ -132,6 +132,8 @@ function restart(state: ModelState, record: RecordOf<"restart">) {
   const old = state.invocation(record.id);
   if (old.status === "scheduled" || old.status === "queued") throw new Refused("invocation-not-started");
   if (old.status !== "completed") throw new Refused("invocation-not-completed");
+  if (state.propagating.some(({ id }) => id === old.id || id === old.restartedAs))
+    throw new Refused("invocation-not-completed");
   const newest = old.target.kind === "run" ? state.object(old.target).runId : undefined;
   if (newest !== undefined && newest !== old.id) throw new Refused("restart-unsupported");
   if (old.journal.length === 0) throw new Refused("journal-gone");

@@ -9,6 +9,7 @@ import { openOf } from "./journal.ts";
 import { remoteOwnerOf, requestOf, send } from "./links.ts";
 import type { ModelInvocation, ModelState } from "./model-state.ts";
 import type { MessageOf, ModelTask } from "./partition-state.ts";
+import { usesRestateSdk } from "./services.ts";
 
 export type Task = MessageOf<"task">["task"];
 /** A stop is a cancellation or a kill. */
@@ -22,6 +23,9 @@ export function push(state: ModelState, stack: Stack, tasks: readonly Task[], by
   if (tasks.length === 0) return;
   const number = state.takeNumber();
   stack.name ??= `stack ${number}`;
+  const [first] = tasks;
+  if (first?.kind === "cancel" || first?.kind === "kill")
+    state.propagating.push({ stack: stack.name, id: first.source });
   for (const task of tasks.toReversed()) state.tasks.push({ task, by, stack: stack.name });
 }
 
@@ -134,8 +138,13 @@ export function pendingStop(state: ModelState, invocation: ModelInvocation): Sto
       if (stop === "cancel" && each.cancel !== "none") continue;
       if (taskFor(state, stop, each) !== undefined || (stop === "cancel" && hasCancelEvent(state, each)))
         return true;
-      for (const caller of callersOf(state, each, stop)) ancestors.add(caller);
+      for (const caller of callersOf(state, each, stop))
+        if (stop === "kill" || !cancelsOwnCallees(caller)) ancestors.add(caller);
     }
     return false;
   });
+}
+
+export function cancelsOwnCallees(invocation: ModelInvocation): boolean {
+  return invocation.attempt > 0 && usesRestateSdk(invocation);
 }
