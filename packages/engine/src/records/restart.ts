@@ -8,7 +8,7 @@ import { decodeMessage, isCommandType, MessageType } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
 import type { Outcome } from "../effect.ts";
-import { isFifthEdition, isFourthEdition, isThirdEdition } from "../limits.ts";
+import { isEighthEdition, isFifthEdition, isFourthEdition, isThirdEdition } from "../limits.ts";
 import type { RestartRecord } from "../record.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
 import { begin } from "../rules/admission.ts";
@@ -105,7 +105,8 @@ export function appendKept(fold: Fold, row: Invocation, entries: readonly Journa
   for (const entry of entries) {
     appendEntry(row, { ...entry, attempt: 0 });
     if (isCommandType(entry.type)) row.commandCount += 1;
-    else countSignal(row, entry);
+    // In `settledSignals`, a cancellation would count as held back, and would be delivered again.
+    else if (!isCancel(entry) || !isEighthEdition(fold.tables.settings)) countSignal(row, entry);
     if (isCancel(entry)) countCancel(fold, row);
     if (entry.deployment !== "") row.recordedOn = entry.deployment;
   }

@@ -199,3 +199,15 @@ it("cancels a fan-out in slices, and starts none of the queued callees", () => {
   assert.equal(rows().filter((row) => row.attempt > 0).length, 1);
   assert.match(world.journal(attempt.id).at(-1), /EndCallsCompletion/);
 });
+
+it("does not cancel a restart again because it has kept a cancellation", () => {
+  const world = new World({ services: SERVICES });
+  const attempt = world.attempt(world.invoke("shop/buy"));
+  const sleep = attempt.sleep(1_000);
+  world.must({ kind: "cancel", id: attempt.id });
+  attempt.propose(attempt.run("continue"), "");
+  attempt.return(FAILED);
+  world.must({ kind: "restart", id: attempt.id, newId: "again", fromCommand: 2, deployment: undefined });
+  world.attempt("again").suspend([sleep]);
+  assert.equal(world.tables.invocations.get("again").cancelledInAttempt, 0);
+});

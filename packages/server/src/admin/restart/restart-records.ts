@@ -16,6 +16,7 @@ import {
   type Work,
 } from "@holdfast/engine";
 import {
+  CANCEL_SIGNAL,
   decodeMessage,
   HoldfastError,
   MessageType,
@@ -126,7 +127,7 @@ function* checked(tables: Tables, history: History, record: RestartRecord): Work
   for (const { type, body } of "entries" in kept ? kept.entries : []) {
     if (type !== MessageType.Signal) continue;
     const { index } = decodeMessage(type, body) as SignalNotification;
-    if (index !== undefined) signals.push(index);
+    if (index !== undefined && index !== CANCEL_SIGNAL) signals.push(index);
     yield 1;
   }
   yield PLAN_COST;
