@@ -24,7 +24,8 @@ export function runAttempt(fold: Fold, row: Invocation): void {
   row.attempt += 1;
   if (row.startedAt === 0) row.startedAt = fold.at;
   if (row.deployment === undefined) pin(fold, row, fold.tables.service(row.target.service)?.deployment);
-  if (row.attempt === 1) {
+  // An invocation that has reached no handler may have moved to a deployment with another timeout.
+  if (row.attempt === 1 + (row.extras?.unreachedAttempts ?? 0)) {
     const { manifest } = fold.tables.handlerSettings(row.deployment, row.target.service, row.target.handler);
     setDeadline(fold, row, manifest?.timeoutMs);
   }

@@ -52,6 +52,15 @@ for (const [where, rejectionsMax] of [
       });
     }
 
+    it("gets the timeout of the replacement", () => {
+      const { world, row, retry } = failed([DEPLOYMENT_UNAVAILABLE]);
+      const handlers = [{ name: "send", kind: "plain", timeoutMs: 5_000 }] as const;
+      world.register([{ ...service("mail", []), handlers }], { id: "v2" });
+      assert.equal(retry(), "v2");
+      world.advance(5_000);
+      assert.equal(row().extras?.cancelReason, "timeout");
+    });
+
     it("stays pinned in a log of the seventh edition", () => {
       const { world, retry } = failed([DEPLOYMENT_UNAVAILABLE], { edition: 7 });
       world.register(MAIL, { id: "v2" });

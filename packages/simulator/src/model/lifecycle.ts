@@ -117,7 +117,8 @@ function run(state: ModelState, invocation: ModelInvocation): void {
   invocation.deployment ??= serviceOf(state, invocation.target.service)?.deployment;
   invocation.restateVersion = restateVersionFor(state, invocation);
   invocation.attempt += 1;
-  if (invocation.attempt === 1) setDeadline(state, invocation, manifestOf(state, invocation)?.timeoutMs);
+  if (invocation.attempt === 1 + (invocation.unreachedAttempts ?? 0))
+    setDeadline(state, invocation, manifestOf(state, invocation)?.timeoutMs);
   invocation.status = "running";
   invocation.knownEntries = invocation.journal.length;
   state.tell(invocation.id, `start ${startText(state, invocation)}`);
