@@ -238,7 +238,7 @@ export interface DeletionTable {
   readonly actor: string;
   readonly reason: string | null;
   readonly createdAt: Time;
-  /** The delayed invocation that will delete the project. */
+  /** The delayed invocation that will delete the project, or the invocation that has restored it. */
   invocationId: string | null;
 }
 

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { World } from "../testing/world.ts";
+import { defineProject } from "./project.ts";
 
 const HOST = "shop.localhost";
 
@@ -21,6 +22,25 @@ describe("a project", () => {
     assert.deepEqual(world.machine.store.released, [live]);
     assert.equal(world.machine.edge.routes.get(HOST)?.deployment, undefined);
     assert.equal(await world.statusOf(await world.deploy()), "ready");
+  });
+
+  it("is restored and started after a crash between the transaction and the end of its step", async () => {
+    await using world = await World.open();
+    const live = await world.deploy();
+    await world.deletions.delete("shop", "ada");
+    const { desired, database } = world.machine;
+    const { id } = await database.read.selectFrom("project").select("id").executeTakeFirstOrThrow();
+    const apply = desired.apply.bind(desired);
+    const committed = Promise.withResolvers<void>();
+    desired.apply = () => new Promise(() => committed.resolve());
+    const { invocationId } = await world.engine.send(defineProject(world.machine).restore, id, "ada");
+    await committed.promise;
+    desired.apply = apply;
+    await world.restart();
+    await world.advance("1m");
+    assert.equal(await world.engine.handle(invocationId).attach(), true);
+    await world.advance("4d");
+    assert.deepEqual(world.machine.regions[0].running, [live]);
   });
 
   it("can be restored until the last second, and a second deletion gets the full delay", async () => {

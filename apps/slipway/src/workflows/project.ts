@@ -56,7 +56,7 @@ export function defineProject(machine: Machine) {
     /** Cancels the scheduled deletion. Returns false if there is none, or if it is too late. */
     restore: uninterruptible(async (ctx, actor: string): Promise<boolean> => {
       const restored = await ctx.run("restore", async () => {
-        const found = await database.change((change) => restore(change, ctx.key, actor, clock.now()));
+        const found = await database.change((change) => restore(change, ctx, actor, clock.now()));
         await desired.apply();
         return found;
       });
@@ -184,19 +184,35 @@ async function noteCall({ database }: Machine, deletion: string, invocationId: s
 }
 
 /** Cancels a project's scheduled deletion. Returns null if there is nothing to restore. */
-async function restore(change: Change, projectId: string, actor: string, at: number) {
+async function restore(
+  change: Change,
+  { key: projectId, invocationId }: Pick<ObjectContext, "key" | "invocationId">,
+  actor: string,
+  at: number,
+) {
   const deletion = await change
     .selectFrom("deletion")
-    .innerJoin("project", "project.deletionId", "deletion.id")
+    .innerJoin("project", "project.id", "deletion.projectId")
     .select(["deletion.id", "deletion.state", "deletion.invocationId as call", "project.name"])
     .where("project.id", "=", projectId)
+    .where((row) =>
+      row.or([row("deletion.state", "=", "scheduled"), row("deletion.invocationId", "=", invocationId)]),
+    )
     .executeTakeFirst();
-  if (deletion?.state !== "scheduled") return null;
-  await change.updateTable("deletion").set({ state: "restored" }).where("id", "=", deletion.id).execute();
-  await change.updateTable("project").set({ deletionId: null }).where("id", "=", projectId).execute();
-  await grow(change, projectId);
-  await appendEvent(change, { at, projectId, kind: "deletion", detail: { state: "restored", actor } });
-  await recordDeed(change, { at, actor, action: "restore", target: deletion.name });
+  if (deletion === undefined) return null;
+  // An earlier execution of this step may have committed. The purge call then remains, and does nothing when it is due.
+  const isRepeated = deletion.state === "restored";
+  if (!isRepeated) {
+    await change
+      .updateTable("deletion")
+      .set({ state: "restored", invocationId })
+      .where("id", "=", deletion.id)
+      .execute();
+    await change.updateTable("project").set({ deletionId: null }).where("id", "=", projectId).execute();
+    await grow(change, projectId);
+    await appendEvent(change, { at, projectId, kind: "deletion", detail: { state: "restored", actor } });
+    await recordDeed(change, { at, actor, action: "restore", target: deletion.name });
+  }
   const environments = await change
     .selectFrom("environment")
     .select(["id as environment", "liveId"])
@@ -206,7 +222,7 @@ async function restore(change: Change, projectId: string, actor: string, at: num
   const stopped = environments.flatMap(({ environment, liveId }) =>
     liveId === null ? [] : [{ environment, live: liveId }],
   );
-  return { id: deletion.id, call: deletion.call, stopped };
+  return { id: deletion.id, call: isRepeated ? null : deletion.call, stopped };
 }
 
 /**
