@@ -15,7 +15,7 @@ import { splitObjectKey, Tables, timerDue } from "../tables/tables.ts";
 import { playHistory } from "../testing/any-history.ts";
 import { rowsUnder } from "../testing/dump.ts";
 import { growInMemory, type OldPartition } from "../testing/grow-in-memory.ts";
-import { service } from "../testing/handlers.ts";
+import { object, service } from "../testing/handlers.ts";
 import { MemoryRows } from "../testing/memory-rows.ts";
 import { ratesHistory } from "../testing/rates-history.ts";
 import { streamsHistory } from "../testing/streams-history.ts";
@@ -182,3 +182,38 @@ for (const [name, limit] of [
     const rows = grown.sources.flatMap((source) => [...load(source).tables.invocations.all()]);
     assert.equal(rows.filter(([, { status }]) => status === "running").length, 2);
   });
+
+test("the deadlines of handlers and calls pass after growth", () => {
+  const records: LogRecord[] = [];
+  const jobs = object("jobs", ["run", "limited"]);
+  const handlers = jobs.handlers.map((each) => (each.name === "run" ? each : { ...each, timeoutMs: 500 }));
+  const world = new World({
+    services: [{ ...jobs, handlers }],
+    watcher: { applied: (record) => records.push(record) },
+  });
+  const caller = world.invoke("jobs/caller/run");
+  const meta = { cancellation: "once", queueing: { timeoutMs: 500 } } as const;
+  const ids = ["a", "b", "c", "d", "e", "f"].flatMap((key) => [
+    world.attempt(caller).call(`jobs/${key}/run`, { meta }).id,
+    world.invoke(`jobs/own-${key}/limited`),
+  ]);
+  const { layout, sources } = grow(
+    { layout: evenLayout(1), sources: [{ rows: new MemoryRows(), records }] },
+    3,
+  );
+  assert.equal(new Set(ids.map((id) => partitionOfId(layout, id))).size, 3);
+  const fired = sources.map((source): OldPartition => {
+    const partition = load(source);
+    const keys = [...partition.tables.timers.all()]
+      .filter(([, { kind }]) => kind === "deadline")
+      .map(([key]) => key);
+    partition.apply({ at: world.now + 500, body: { kind: "timers-fired", keys } });
+    source.rows.commit(allWrites(partition.tables));
+    return source;
+  });
+  const all = finish({ layout, sources: fired }, 0).sources.map((source) => load(source).tables);
+  assert.deepEqual(
+    [caller, ...ids].map((id) => all[partitionOfId(layout, id)].invocations.get(id).extras?.cancelReason),
+    [undefined, ...ids.map(() => "timeout")],
+  );
+});
