@@ -136,6 +136,35 @@ test("an in-flight invocation follows a renamed failure handler, and a removed o
   assert.deepEqual(invokedBy, { kind: "failure", id: ids[1] });
 });
 
+test("a failure handler never starts on an SDK that would pass it the bare input", async (t) => {
+  const { server, client, deploy, seen, report } = await setUp(t);
+  const { invocations } = client.admin;
+  const alerts = service("alerts", { report });
+  const app = service("app", { onFailure: alerts.report }, { wait: (ctx) => ctx.sleep("1d") });
+  const deployOlder = async () => {
+    await deploy([alerts]);
+    const { tables } = server.engine;
+    const { id, url, manifest } = tables.deployments.get(tables.service("alerts").deployment);
+    const options = { metadata: {}, headers: {}, force: true, breaking: false, dryRun: false };
+    const { takesFailures: _, ...older } = manifest;
+    await server.engine.propose({ kind: "register-deployment", id, url, manifest: older, ...options });
+  };
+  await deployOlder();
+  await assert.rejects(deploy([app]), { code: "failure-handler-invalid", message: /Upgrade/ });
+  await deploy([alerts]);
+  await deploy([app]);
+  await deployOlder();
+  const { invocationId } = await client.send(app.wait, 7);
+  await invocations.kill(invocationId);
+  const { failureHandler } = await invocations.get(invocationId);
+  await until(async () => (await invocations.get(failureHandler)).status === "paused");
+  assert.match((await invocations.get(failureHandler)).lastFailure.message, /failure handlers/);
+  assert.deepEqual(seen, []);
+  await deploy([alerts]);
+  await invocations.resume(failureHandler, { deployment: "latest" });
+  await until(() => seen[0]?.input === 7);
+});
+
 test("an endpoint rejects discovery by a server that would ignore its options", async (t) => {
   const warn = t.mock.method(console, "warn", () => {});
   const services = [service("app", { timeout: "1h" }, { go: () => 1 })];

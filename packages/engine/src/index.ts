@@ -34,7 +34,7 @@ export { failuresIn } from "./rules/step-cause.ts";
 export { openSteps } from "./rules/journal-limits.ts";
 export { ENGINE_CRASHED, ENGINE_RESTARTED } from "./rules/attempt-end.ts";
 export { declaredPromises } from "./records/complete-promise.ts";
-export { failureHandlerId } from "./rules/failure-handlers.ts";
+export { failureHandlerId, isUnsupportedFailureHandler } from "./rules/failure-handlers.ts";
 export { endedByRequest, hasTimedOut } from "./rules/ended-by-request.ts";
 export {
   failureGroupOf,

@@ -176,6 +176,8 @@ export type EndpointManifest = {
   readonly keepsKeys?: true;
   /** The SDK supports `passedEntries` and `givenEntries` in Start. */
   readonly takesPassed?: true;
+  /** The SDK reads `FAILURE_HEADER`, so its handlers can be failure handlers. */
+  readonly takesFailures?: true;
   /** The endpoint has interceptors, which need `trace` in Start. */
   readonly needsTrace?: true;
   /** The SDK can run a replay check on a journal without executing anything. See `verdict.ts`. */

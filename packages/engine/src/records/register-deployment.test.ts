@@ -278,15 +278,16 @@ test("the same services on a newer SDK or runtime keep their deployment, revisio
   assert.deepEqual([mail?.revision, mail?.manifest.journalRetentionMs], [1, 5]);
 });
 
-for (const ability of [
-  "signalsToNewest",
-  "tellsAwaited",
-  "keepsKeys",
-  "takesPassed",
-  "needsTrace",
+for (const [ability, edition] of [
+  ["signalsToNewest", 5],
+  ["tellsAwaited", 5],
+  ["keepsKeys", 5],
+  ["takesPassed", 5],
+  ["needsTrace", 8],
+  ["takesFailures", 8],
 ] as const) {
   test(`the same services can be registered again without force when their SDK has gained ${ability}`, () => {
-    const w = new World({ settings: { edition: 4 } });
+    const w = new World({ settings: { edition: edition - 1 } });
     const registration = (gained: object): Outcome =>
       w.apply({
         kind: "register-deployment",
@@ -301,7 +302,7 @@ for (const ability of [
       }).outcome;
     assert.ok(registration({}).ok);
     assert.equal(code(registration({ [ability]: true })), "deployment-changed", "as logs of before have it");
-    w.must({ kind: "engine-started", epoch: 2, settings: { ...w.tables.settings, edition: 5 } });
+    w.must({ kind: "engine-started", epoch: 2, settings: { ...w.tables.settings, edition } });
     assert.ok(registration({ [ability]: true }).ok);
     assert.equal(deploymentAt(w.tables, "http://a")?.manifest[ability], true);
     assert.equal(w.tables.service("mail")?.revision, 1);

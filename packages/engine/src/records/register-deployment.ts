@@ -2,7 +2,7 @@
 import type { EndpointManifest, ServiceManifest } from "@holdfast/protocol";
 
 import type { Outcome } from "../effect.ts";
-import { isFifthEdition, isSecondEdition, isThirdEdition } from "../limits.ts";
+import { isEighthEdition, isFifthEdition, isSecondEdition, isThirdEdition } from "../limits.ts";
 import type { RegisterDeploymentRecord } from "../record.ts";
 import { IN_PROCESS_SCHEME, type DeploymentRow } from "../rows.ts";
 import { asStored, deploymentAt, nextRevisions } from "../rules/deployments.ts";
@@ -19,7 +19,8 @@ export function registerDeployment(fold: Fold, record: RegisterDeploymentRecord)
     const isSame = isSameRegistration(known, record, manifest);
     // Ignore differences that come from restarting the same services on a newer runtime or SDK, which can describe the same
     // schemas in more detail.
-    const shown = isFifthEdition(tables.settings) ? withoutAbilities : withoutSdk;
+    const shown = (each: EndpointManifest): object =>
+      isFifthEdition(tables.settings) ? withoutAbilities(tables, each) : withoutSdk(each);
     if (isSame || (isThirdEdition(tables.settings) && isSameRegistration(known, record, manifest, shown))) {
       if (!isSame && !record.dryRun) {
         tables.deployments.delete(known.id);
@@ -119,7 +120,7 @@ function withoutSdk(manifest: EndpointManifest): object {
  * Like `withoutSdk`, but also omits the SDK's capability flags and the release name, which only the release history
  * compares.
  */
-function withoutAbilities(manifest: EndpointManifest): object {
+function withoutAbilities({ settings }: Tables, manifest: EndpointManifest): object {
   return {
     ...withoutSdk(manifest),
     release: undefined,
@@ -127,7 +128,8 @@ function withoutAbilities(manifest: EndpointManifest): object {
     tellsAwaited: undefined,
     keepsKeys: undefined,
     takesPassed: undefined,
-    needsTrace: undefined,
+    // An older server stored and compared the flags that it did not know.
+    ...(isEighthEdition(settings) && { needsTrace: undefined, takesFailures: undefined }),
   };
 }
 

@@ -35,12 +35,8 @@ export function startFailureHandler(fold: Fold, row: Invocation, failure: Failur
   const { service, handler, key } = row.target;
   const { manifest } = tables.handlerSettings(row.deployment, service, handler);
   if (manifest?.onFailure === undefined || (row.attempt === 0 && wasDisplaced(failure))) return;
-  const input = decodeMessage(
-    MessageType.Input,
-    must(tables.journal(row, 1)[0], "input").body,
-  ) as InputCommand;
-  // Unlike the source, the header also identifies a restarted failure handler.
-  if (input.headers.some(([name]) => name === FAILURE_HEADER)) return;
+  const input = inputOf(tables, row);
+  if (hasFailureHeader(input)) return;
   spendOnCopy(fold, input.value);
   const metadata = failure.metadata?.filter(([, value]) => value.length <= METADATA_LENGTH_MAX) ?? [];
   const header: FailureHeader = {
@@ -72,6 +68,25 @@ export function startFailureHandler(fold: Fold, row: Invocation, failure: Failur
   const created = createInvocation(fold, submission);
   startOrQueue(fold, created);
   if (created.status === "queued") takeOverPosition(fold, row, created);
+}
+
+/** Unlike the source, the header also identifies a restarted failure handler. */
+function hasFailureHeader({ headers }: InputCommand): boolean {
+  return headers.some(([name]) => name === FAILURE_HEADER);
+}
+
+function takesFailures(tables: Tables, deployment = ""): boolean {
+  return tables.deployments.get(deployment)?.manifest.takesFailures === true;
+}
+
+/** Returns true for a failure handler whose SDK would pass it the bare input. A rollback can cause that. */
+export function isUnsupportedFailureHandler(tables: Tables, row: Readonly<Invocation>): boolean {
+  if (row.source.kind !== "failure" && row.source.kind !== "restart") return false;
+  return !takesFailures(tables, row.deployment) && hasFailureHeader(inputOf(tables, row));
+}
+
+function inputOf(tables: Tables, row: Readonly<Invocation>): InputCommand {
+  return decodeMessage(MessageType.Input, must(tables.journal(row, 1)[0], "input").body) as InputCommand;
 }
 
 /**
@@ -121,12 +136,16 @@ export function invalidFailureHandler(
       if (onFailure === undefined) continue;
       const registered = tables.service(onFailure.service);
       const remains = registered?.deployment !== deployment && registered?.usesRestateSdk === false;
-      const owner =
-        services.find((each) => each.name === onFailure.service) ??
-        (remains ? registered.manifest : undefined);
+      const own = services.find((each) => each.name === onFailure.service);
+      const owner = own ?? (remains ? registered.manifest : undefined);
+      const isSupported = own !== undefined || takesFailures(tables, registered?.deployment);
       const target = owner?.handlers.find((each) => each.name === onFailure.handler);
       const problem =
-        target === undefined ? "no Holdfast SDK deployment serves" : failureTargetProblem(kind, target);
+        target === undefined
+          ? "no Holdfast SDK deployment serves"
+          : isSupported
+            ? failureTargetProblem(kind, target)
+            : "was registered with an older SDK. Upgrade that SDK and register its deployment again";
       if (problem !== undefined)
         return `onFailure of ${service.name}/${name} names ${onFailure.service}/${onFailure.handler}, which ${problem}`;
     }

@@ -20,6 +20,7 @@ export function endpointManifest(
     tellsAwaited: true,
     keepsKeys: true,
     takesPassed: true,
+    takesFailures: true,
     judges: true,
     ...(interceptors?.[0] === undefined ? {} : { needsTrace: true }),
     services: checkFailureHandlers(definitions.map(serviceManifest)),

@@ -1,6 +1,7 @@
 /** Opens the session of an attempt and sends its journal. Long journals share a budget for each tick. */
 
 import {
+  isUnsupportedFailureHandler,
   withListItems,
   tellOfPassed,
   tellOfSchemas,
@@ -18,7 +19,13 @@ import { TraceContexts } from "../tracing/trace-contexts.ts";
 import type { AttemptSession } from "./attempt-session.ts";
 import { JOURNAL_SLICE_COST, journalCost, LoadingSession } from "./loading-session.ts";
 import { TickQueue } from "./tick-queue.ts";
-import type { Session, SessionListener, WhenLeading, Wire } from "./wire.ts";
+import {
+  unsendableSession,
+  type Session,
+  type SessionListener,
+  type WhenLeading,
+  type Wire,
+} from "./wire.ts";
 
 /** The number of slices of long journals that are read or sent in one tick. */
 const JOURNAL_SLICES_PER_TICK = 4;
@@ -54,6 +61,10 @@ export class SessionOpener {
     listener: SessionListener,
   ): Session {
     const { tables, tracer } = this.#options;
+    if (isUnsupportedFailureHandler(tables, row)) {
+      const reason = `The SDK of ${start.deployment} does not support failure handlers. Resume the invocation on a deployment with a current Holdfast SDK`;
+      return unsendableSession(listener, "protocol-violation", reason);
+    }
     const open = (journal: readonly JournalEntry[], sent = journal): Session => {
       const input = journal[0];
       if (input !== undefined) tellOfSchemas(tables, start, input);

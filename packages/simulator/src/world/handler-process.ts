@@ -71,8 +71,8 @@ export class HandlerProcess {
     this.lifetime = machine.lifetime;
     const definitions = definitionsIn(services);
     // Enable `takesPassed` only on request. A longer Start message would be split at different offsets, which would change
-    // the runs of seeds that do not use `ctx.since`.
-    const { takesPassed: _, ...manifest } = endpointManifest(definitions, ["native"]);
+    // the runs of seeds that do not use `ctx.since`. No simulated handler needs `takesFailures`.
+    const { takesPassed: _, takesFailures: _unused, ...manifest } = endpointManifest(definitions, ["native"]);
     this.manifest = machine.takesPassed ? { ...manifest, takesPassed: true } : manifest;
     this.#programs = new ProgramTable(definitions);
     const clock = processClock(scheduler, wall, this.lifetime);
