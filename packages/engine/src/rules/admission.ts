@@ -31,10 +31,13 @@ export function begin(fold: Fold, row: Invocation, wanted: number, own?: Queuein
   // Change the status from "queued" first. If the invocation completed during this record while still "queued", the
   // completion would try to remove it from an object inbox that it never joined.
   if (queueing !== undefined) enterStatus(fold, row, "scheduled");
+  const replaces = own?.singleton === "replace" && isEighthEdition(fold.tables.settings);
+  // A debounced call supersedes its predecessor in `debounce`, as far as `debounceMax` allows.
+  const isDelayed = wanted > fold.at && !isDebounced;
+  const newer = replaces ? replacementOfSender(fold, row, isDelayed) : undefined;
+  if (newer !== undefined) return supersede(fold, row.id, newer);
   const startAt = isDebounced ? Math.max(wanted, debounce(fold, row, queueing, wanted)) : wanted;
-  // A debounced call has already superseded its predecessor, as far as `debounceMax` allows.
-  if (own?.singleton === "replace" && isEighthEdition(fold.tables.settings))
-    replaceEarlier(fold, row, wanted > fold.at && !isDebounced);
+  if (replaces) replaceEarlier(fold, row, isDelayed);
   if (startAt <= fold.at) {
     becomeDue(fold, row);
     return;
@@ -62,6 +65,23 @@ function debounce(fold: Fold, row: Invocation, queueing: Queueing, delayedUntil:
   const latest = group.since + debounceMaxMs;
   if (older !== "") supersede(fold, older, row);
   return Math.min(timeAfter(fold, debounceMs), latest);
+}
+
+/**
+ * Returns the waiting call that has replaced the sender, if the new call would supersede it on acceptance. The next run of a
+ * replaced handler is as obsolete as that handler.
+ */
+function replacementOfSender(
+  { tables }: Fold,
+  row: Invocation,
+  isDelayed: boolean,
+): Readonly<Invocation> | undefined {
+  const group = tables.groups.get(must(groupKeyOf(row), "group of a singleton"));
+  if (row.source.kind !== "invocation" || row.source.id !== group?.active) return undefined;
+  if (tables.invocations.get(group.active)?.cancelledInAttempt === 0) return undefined;
+  const id = group.delayed ?? (isDelayed ? group.next : "");
+  const waiting = id === "" ? undefined : tables.invocations.get(id);
+  return waiting?.source.id === group.active ? undefined : waiting;
 }
 
 /** Supersedes the group's delayed call. A call that has a delay itself also replaces the calls that are already due. */

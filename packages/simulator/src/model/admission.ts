@@ -28,6 +28,22 @@ export function debounced(state: ModelState, invocation: ModelInvocation, startA
   return Math.max(startAt, Math.min(state.now + debounceMs, invocation.seriesSince + debounceMaxMs));
 }
 
+/** Supersedes a call that would otherwise supersede the replacement of its sender, and returns true if it did. */
+export function supersedeIfObsolete(
+  state: ModelState,
+  invocation: ModelInvocation,
+  startAt: number,
+): boolean {
+  const sender = memberOf(state, invocation, "active");
+  if (sender?.id !== invocation.source.id || sender.cancel === "none") return false;
+  const isDelayed = startAt > state.now && (invocation.queueing.debounceMs ?? 0) === 0;
+  const waiting =
+    memberOf(state, invocation, "delayed") ?? (isDelayed ? memberOf(state, invocation, "next") : undefined);
+  if (waiting === undefined || waiting.source.id === sender.id) return false;
+  complete(state, invocation, engineFailure(409, "superseded"));
+  return true;
+}
+
 /** Applies a call's own `singleton: "replace"` on acceptance. Without a delay, only a delayed call is replaced this early. */
 export function replaceEarlier(state: ModelState, invocation: ModelInvocation, isDelayed: boolean): void {
   invocation.isDelayedReplacement = isDelayed;

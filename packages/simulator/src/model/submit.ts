@@ -8,7 +8,7 @@ import { isHashOf, type RecordBody } from "@holdfast/engine";
 import { decodeMessage, MessageType, ProtocolError, type InputCommand } from "@holdfast/protocol";
 
 import type { ObjectAddress } from "../object-name.ts";
-import { becomeDue, debounced, replaceEarlier } from "./admission.ts";
+import { becomeDue, debounced, replaceEarlier, supersedeIfObsolete } from "./admission.ts";
 import { cancelKeyFor } from "./cancel-keys.ts";
 import { cancelIfMatched } from "./cancel-on.ts";
 import { stopUnstarted } from "./deferred-stops.ts";
@@ -109,8 +109,10 @@ export function submit(state: ModelState, submission: Submission): ModelInvocati
   if (target.kind === "run") state.object(target).runId = id;
   submission.prepare?.(invocation);
   if (cancelIfMatched(state, invocation)) return invocation;
+  const replaces = submission.queueing?.singleton === "replace";
+  if (replaces && supersedeIfObsolete(state, invocation, submission.startAt)) return invocation;
   const startAt = debounced(state, invocation, submission.startAt);
-  if (submission.queueing?.singleton === "replace")
+  if (replaces)
     replaceEarlier(state, invocation, submission.startAt > state.now && invocation.role !== "debounced");
   if (startAt > state.now) schedule(state, invocation, startAt);
   else becomeDue(state, invocation);
