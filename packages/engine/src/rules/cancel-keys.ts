@@ -2,7 +2,7 @@
  * Decides which events cancel an invocation of a handler with `cancelOn`. The decision compares the invocation's cutoffs with the
  * stored events, so it does not depend on whether the invocation or the event reaches a partition first.
  */
-import type { Command } from "@holdfast/protocol";
+import { MessageType, type Command } from "@holdfast/protocol";
 
 import type { CancelKey, Cutoff } from "../cancel-key.ts";
 import type { EventRow, Predecessor } from "../event-rows.ts";
@@ -76,7 +76,10 @@ export function withCancelKey(
     currentCutoff(tables),
     predecessorOf(sender, command),
   );
-  return cancelKey === undefined ? extras : { ...extras, cancelKey };
+  if (cancelKey === undefined) return extras;
+  // The event that cancels the caller must not interrupt its cleanup.
+  const isExempt = command.type === MessageType.Call && command.isCleanup === true;
+  return { ...extras, cancelKey: isExempt ? { ...cancelKey, events: [] } : cancelKey };
 }
 
 /** Returns a stored event that cancels the owner of a cancel key, and has not been applied to it. */

@@ -26,7 +26,7 @@ import {
 import { becomeDue } from "./admission.ts";
 import { markCancelled, waitedFor } from "./call-state.ts";
 import { breakChain, cancelCall } from "./callees.ts";
-import { cancelKeyFor, predecessorOf } from "./cancel-keys.ts";
+import { cancelKeyOfCallee } from "./cancel-keys.ts";
 import { queueingOfCallee, setCallDeadline } from "./deadlines.ts";
 import { stopUnstarted } from "./deferred-stops.ts";
 import { inheritedCall, useUp } from "./inheritance.ts";
@@ -97,7 +97,7 @@ function submitCall(
   const sentBy = isNamedSend ? `${caller.seedId}:${command.invocationIdCompletionId}` : undefined;
   const queueing = isCancelled ? undefined : queueingOfCallee(command);
   const submission = { id, target, idempotencyKey, inputHash, startAt, source, sentBy };
-  const cancelKey = cancelKeyFor(state, target, queueing?.group, predecessorOf(caller, command));
+  const cancelKey = cancelKeyOfCallee(state, target, queueing?.group, caller, command);
   const own = { ...(queueing && { queueing }), ...(cancelKey && { cancelKey }) };
   const to = remoteOwnerOf(state, id);
   if (to !== undefined) {

@@ -62,6 +62,20 @@ export function cancelKeyFor(
   };
 }
 
+/** No event cancels the callee of a cleanup call. */
+export function cancelKeyOfCallee(
+  state: ModelState,
+  target: Target,
+  group: string | undefined,
+  caller: ModelInvocation,
+  command: Command,
+): CancelKey | undefined {
+  const cancelKey = cancelKeyFor(state, target, group, predecessorOf(caller, command));
+  return command.type === MessageType.Call && command.isCleanup === true
+    ? cancelKey && { key: cancelKey.key, events: [] }
+    : cancelKey;
+}
+
 export function hasCancelEvent(
   state: ModelState,
   { target, cancelKey }: Pick<ModelInvocation, "target" | "cancelKey">,
