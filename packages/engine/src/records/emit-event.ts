@@ -11,7 +11,7 @@ import { COORDINATOR } from "../placement.ts";
 import type { EmitEventRecord } from "../record.ts";
 import { startCancelSweep } from "../rules/cancel-on.ts";
 import { cancelBatchedEvents, queueStarts } from "../rules/event-starts.ts";
-import { handlersCancelledBy, storeEvent } from "../rules/event-topics.ts";
+import { storeEvent } from "../rules/event-topics.ts";
 import { wakeWaiters } from "../rules/event-waits.ts";
 import type { Fold, Refusal } from "../rules/fold.ts";
 import { runOf } from "../rules/promises.ts";
@@ -52,11 +52,6 @@ export function planEvent(
   if (problem !== undefined) return { code: "event-invalid", message: problem };
   if (event.id !== undefined && ids.get(eventIdKey(event, event.id)) !== undefined)
     return { isDuplicate: true, starts: [] };
-  const cancelled = event.key === "" ? handlersCancelledBy(fold.tables, event.name)?.[0] : undefined;
-  if (cancelled !== undefined) {
-    const message = `The event "${event.name}" needs a key, because it cancels invocations of ${cancelled.service}/${cancelled.handler}`;
-    return { code: "event-invalid", message };
-  }
   if (recipients.length > 0 && log.tail - log.head >= PENDING_EVENTS_MAX)
     return {
       code: "overloaded",
@@ -88,6 +83,7 @@ export function planEvent(
 export function acceptEvent(fold: Fold, event: NewEvent, starts: readonly Start[]): string {
   const stored = storeEvent(fold, event);
   if (fold.tables.partitions.placement !== undefined) broadcastEvent(fold, event, stored.position);
+  fold.watcher?.eventAccepted?.(event);
   cancelBatchedEvents(fold, event);
   startCancelSweep(fold, event);
   queueStarts(fold, { ...stored, name: event.name, key: event.key, starts: starts.toReversed() });

@@ -72,6 +72,7 @@ function cancelKeyOfStart(
 
 /** Removes the events that a `cancelOn` event cancels from the batches that have not started. */
 export function cancelBatchedEvents(fold: Fold, { name, key, scope }: TopicName): void {
+  if (key === "") return;
   const { batches } = fold.tables.events;
   for (const handler of handlersCancelledBy(fold.tables, name) ?? []) {
     const rowKey = batchKey({ ...handler, key: handler.kind === "plain" ? "" : key, scope: scope ?? "" });

@@ -1,5 +1,6 @@
 /** The context that is passed to every function of the state machine. */
 import type { Effect } from "../effect.ts";
+import type { NewEvent } from "../event-rows.ts";
 import { isSeventhEdition } from "../limits.ts";
 import type { Invocation, InvocationExtras, InvocationStatus } from "../rows.ts";
 import { objectKeyOf, type Tables } from "../tables/tables.ts";
@@ -18,6 +19,8 @@ export interface FoldWatcher {
   stepSucceeded(row: Readonly<Invocation>, name: string, ms: number): void;
   /** Called when a completed invocation is removed. */
   removed(row: Readonly<Invocation>): void;
+  /** Called when the coordinator accepts an event. */
+  eventAccepted?(event: NewEvent): void;
 }
 
 export type Fold = {

@@ -56,10 +56,49 @@ describe("cancelOn", () => {
     assert.deepEqual(seen, ["b", "billed b"]);
   });
 
-  it("rejects an event without a key, and warns once about calls without a key", async () => {
+  it("delivers an event without a key to its subscribers, cancels nothing, and warns once", async () => {
+    const [ping, item] = [event<number>("ping"), event<number>("item")];
+    const seen: unknown[] = [];
+    const record = (ctx, input) => ctx.run("record", () => seen.push(input));
+    const jobs = service("jobs", {
+      send: async (ctx) => ctx.emit(ping, 2),
+      receive: handler({ on: ping }, record),
+      collect: handler({ on: item, cancelOn: ping, batch: { size: 9, within: "1m" } }, record),
+    });
+    await using engine = await start([jobs]);
+    await engine.emit(item, 1);
+    await engine.send(jobs.send);
+    await engine.advance("2m");
+    assert.deepEqual(seen, [2, [1]]);
+    assert.equal(engine.warningsOf("cancels nothing"), 1);
+    await engine.emit(ping, 3);
+    assert.equal(engine.warningsOf("cancels nothing"), 1);
+  });
+
+  for (const order of ["before", "after"])
+    it(`does not cancel a cleanup call that is accepted ${order} the event`, async () => {
+      const released: string[] = [];
+      const options = { cancelOn: removed, cancellation: "strict" } as const;
+      const jobs = service("jobs", {
+        release: handler(options, (ctx, org: string) => ctx.run("release", () => released.push(org))),
+        run: handler({ ...options, on: requested }, (ctx, org) =>
+          ctx.cleanup(async (cleanup) => {
+            if (order === "after") cleanup.emit(removed, org);
+            const call = cleanup.call(jobs.release, org);
+            if (order === "before") cleanup.emit(removed, org);
+            await call;
+          }),
+        ),
+      });
+      await using engine = await start([jobs]);
+      await engine.emit(requested, "a");
+      await engine.settle();
+      assert.deepEqual(released, ["a"]);
+    });
+
+  it("warns once about calls without a key", async () => {
     const jobs = service("jobs", { run: handler({ cancelOn: removed }, async (_ctx, _input: number) => 1) });
     await using engine = await start([jobs]);
-    await assert.rejects(engine.emit(event("removed"), 1), { code: "event-invalid" });
     await engine.call(jobs.run, 0, { group: "a" });
     assert.equal(engine.warningsOf("has no key"), 0);
     for (const input of [1, 2]) await engine.call(jobs.run, input);
@@ -118,6 +157,27 @@ describe('singleton: "replace" with a delay', () => {
     await using engine = await start([poller]);
     assert.equal(await engine.call(poller.poll, 1, replace), 1);
   });
+
+  for (const delay of [0, "1m"])
+    it(`does not let a replaced handler supersede its replacement, which has the delay ${delay}`, async () => {
+      const polled: string[] = [];
+      const poller = service("poller", {
+        poll: async (ctx, source: string) => {
+          try {
+            await ctx.run("poll", () => polled.push(source));
+            await ctx.sleep("1m");
+          } finally {
+            void ctx.send(poller.poll, source, { ...replace, delay: "1h" });
+          }
+        },
+      });
+      await using engine = await start([poller]);
+      await engine.send(poller.poll, "old", replace);
+      await engine.advance("1s");
+      await engine.send(poller.poll, "new", { ...replace, delay });
+      await engine.advance("90m");
+      assert.deepEqual(polled, ["old", "new", "new"]);
+    });
 
   for (const sender of ["client", "handler"])
     it(`warns once if a ${sender} sets it on a workflow`, async () => {

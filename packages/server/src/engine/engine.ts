@@ -68,7 +68,7 @@ import {
   measureSchedules,
   measureWaiting,
 } from "./measure.ts";
-import { warnOfMissingKey } from "./missing-key-warning.ts";
+import { warnOfMissingEventKey, warnOfMissingKey } from "./missing-key-warning.ts";
 import type { PartitionCalls } from "./partition-calls.ts";
 import { SpareTime } from "./spare-time.ts";
 
@@ -162,8 +162,9 @@ export class Engine implements EngineAccess {
       expire: (ids, budget) => processor.propose({ kind: "expire", ids, budget }),
       checkpoint: () => processor.checkpoint(),
     });
-    processor.meters.onAccepted = (row) =>
-      warnOfMissingKey(processor.tables, row, options.onOptionWarning ?? options.onWarning);
+    const warn = options.onOptionWarning ?? options.onWarning;
+    processor.meters.onAccepted = (row) => warnOfMissingKey(processor.tables, row, warn);
+    processor.meters.onEvent = (event) => warnOfMissingEventKey(processor.tables, event, warn);
     processor.meters.onCompleting = (row) => this.#retention.noteCompletion(row);
   }
 

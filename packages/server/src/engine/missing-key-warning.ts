@@ -1,5 +1,5 @@
-/** Warns once per handler about invocations that `cancelOn` cannot reach. */
-import type { Invocation, Tables } from "@holdfast/engine";
+/** Warns once about the invocations and events that `cancelOn` cannot match, because they have no key. */
+import type { Invocation, NewEvent, Tables } from "@holdfast/engine";
 import { isFirstWarning } from "@holdfast/protocol";
 
 /** Call this for each new invocation. */
@@ -19,6 +19,20 @@ export function warnOfMissingKey(
         ? "Give the starting event a key."
         : "To cancel a batch that has started, subscribe an object, which has a separate batch for each key.";
   const message = `An invocation of ${target.service}/${target.handler} has no key, so cancelOn cannot cancel it. ${advice}`;
+  warnOnce(warn, message);
+}
+
+/** Call this for each new event. */
+export function warnOfMissingEventKey(
+  tables: Tables,
+  { name, key }: NewEvent,
+  warn: (message: string) => void,
+): void {
+  if (key === "" && tables.cancelledHandlers.has(name))
+    warnOnce(warn, `The cancelOn event "${name}" has no key, so it cancels nothing. Send it with a key.`);
+}
+
+function warnOnce(warn: (message: string) => void, message: string): void {
   // A record is being applied, so the application's callback must not run yet.
   if (isFirstWarning(warn, message)) queueMicrotask(() => warn(message));
 }

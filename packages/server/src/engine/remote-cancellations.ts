@@ -22,7 +22,11 @@ export async function confirmCancellations(
   { tables, partitions }: EngineAccess,
   events: readonly NewEvent[],
 ): Promise<void> {
-  if (partitions === undefined || !events.some(({ name }) => tables.cancelledHandlers.has(name))) return;
+  if (
+    partitions === undefined ||
+    !events.some(({ name, key }) => key !== "" && tables.cancelledHandlers.has(name))
+  )
+    return;
   const confirm = async (to: number): Promise<void> => {
     const last = tables.partitions.link(to).tail - 1;
     if (await partitions.call(to, CONFIRM_RECEIPT, last, { timeoutMs: TIMEOUT_MS }).catch(() => false))

@@ -8,6 +8,7 @@ import {
   type FoldWatcher,
   type Invocation,
   type InvocationStatus,
+  type NewEvent,
   type Target,
 } from "@holdfast/engine";
 import { KILLED, MessageType, type Result, type SdkMessage } from "@holdfast/protocol";
@@ -143,6 +144,8 @@ export class HandlerMeters implements FoldWatcher {
   onCompleting: ((row: Readonly<Invocation>) => void) | undefined;
   /** Like `onCompleting`, for the record that creates an invocation. */
   onAccepted: ((row: Readonly<Invocation>) => void) | undefined;
+  /** Like `onCompleting`, for the record that accepts an event. */
+  onEvent: ((event: NewEvent) => void) | undefined;
   readonly signal: ChangeSignal = new ChangeSignal();
   readonly #meters = new Map<string, Map<string, HandlerMeter>>();
   /** One meter per service for its handlers beyond `HANDLERS_MAX`. */
@@ -206,6 +209,10 @@ export class HandlerMeters implements FoldWatcher {
     if (!this.#isLive) return;
     meter.accepted += 1;
     this.onAccepted?.(row);
+  }
+
+  eventAccepted(event: NewEvent): void {
+    if (this.#isLive) this.onEvent?.(event);
   }
 
   entering(row: Readonly<Invocation>, status: InvocationStatus): void {

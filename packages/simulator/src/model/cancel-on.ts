@@ -19,6 +19,7 @@ export function cancelIfMatched(state: ModelState, invocation: ModelInvocation):
 }
 
 export function applyCancelEvent(state: ModelState, { name, key, scope }: ModelEvent): void {
+  if (key === "") return;
   for (const [batchName, batch] of state.batches) {
     if ((batch.target.scope ?? "") !== scope || !cancelOnOf(state, batch.target).includes(name)) continue;
     const events = batch.events.filter((event) => event.key !== key);

@@ -71,7 +71,6 @@ export function emit(state: ModelState, sent: NewEvent, recipients: readonly Rec
   if (!isValid(sent, sent.value.length)) throw new Refused("event-invalid");
   const { name, id } = sent;
   const isDuplicate = isRetained(state, sent);
-  if (!isDuplicate && sent.key === "" && isCancelEvent(state, name)) throw new Refused("event-invalid");
   const subscribers = isDuplicate ? [] : recipients.flatMap((each) => resolve(state, sent, each, sender));
   sender?.record();
   if (isDuplicate) return { id, existed: true };
