@@ -116,6 +116,35 @@ describe("a cancellation in the engine", () => {
     await runsOnlyLiveVersion(world);
   });
 
+  it("prevents the switch during a canary's last health check", async () => {
+    await using world = await World.open();
+    const canary = new CanaryWorld(world);
+    const [live, next] = [await canary.deployFirst(), await world.deploy()];
+    world.machine.edge.brokenDeployments.add(next);
+    const promotion = Promise.allSettled([canary.canaries.act("promote", next, { actor: "ada" })]);
+    await world.advance("3s");
+    assert.ok(await cancel(world, "environment/activate"));
+    world.machine.edge.brokenDeployments.clear();
+    await world.advance("20s");
+    await promotion;
+    assert.deepEqual([canary.live, canary.split], [live, undefined]);
+    await runsOnlyLiveVersion(world);
+  });
+
+  it("ends the wait for an unreachable region after the switch, and retires the old version", async () => {
+    await using world = await World.open();
+    await world.deploy();
+    const edge = { status: () => ({}), publish: () => {}, whenRouted: () => new Promise(() => {}) };
+    Object.assign(world.machine.regions[0], { edge });
+    const next = await world.begin();
+    await world.advance("1s");
+    assert.ok(await cancel(world, "deployment/run"));
+    await world.advance("1h");
+    assert.deepEqual(await inFlight(world), []);
+    assert.equal((await world.production()).live, next);
+    await runsOnlyLiveVersion(world);
+  });
+
   it("drains a canary before it stops the canary", async () => {
     await using world = await World.open();
     const canary = new CanaryWorld(world);

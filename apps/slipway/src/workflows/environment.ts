@@ -71,7 +71,7 @@ export function defineEnvironment(machine: Machine) {
         // A cancelled step does not report whether it committed the switch, so the step must not be interrupted. The switch's
         // transaction rejects a request that a user has cancelled.
         const activation = await ctx.cleanup(async (c) => {
-          const result = await switchTraffic(c, machine, request).catch((error: unknown) =>
+          const result = await switchTraffic(c, machine, request, ctx.cancelSignal).catch((error: unknown) =>
             abandon(c, machine, claim, view, error),
           );
           await retire(c, machine, request, result);
@@ -169,13 +169,16 @@ function switchTraffic(
   ctx: ObjectContext,
   machine: Machine,
   request: ActivationRequest,
+  cancelSignal: AbortSignal,
 ): Promise<Activation> {
   const { deployment } = request;
   const claim = { environment: ctx.key, request };
   let lagging: readonly string[] = [];
   const describe = (activation: Activation): string =>
     describeSwitch(activation) + (lagging.length === 0 ? "" : `; not yet confirmed in ${lagging.join(", ")}`);
-  return shownStep(ctx, machine, { deployment, name: "switch", describe }, async ({ signal }) => {
+  return shownStep(ctx, machine, { deployment, name: "switch", describe }, async (step) => {
+    // A cancellation ends the waits. It fails the step only before the transaction.
+    const signal = AbortSignal.any([step.signal, cancelSignal]);
     // Check again, because the result of "look" may have been recorded before a crash.
     if (request.isCanary === true && !(await isReadyForSwitch(machine, claim, signal)))
       return { outcome: "not running" as const, to: deployment };

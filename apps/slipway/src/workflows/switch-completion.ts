@@ -14,7 +14,7 @@ const DISPENSABLE_MS = 10_000;
  * confirmed it. The database already contains the switch, so those regions catch up later.
  *
  * The wait ends early if another request needs the environment. An unreachable region therefore never blocks a rollback in
- * the other regions.
+ * the other regions. It also ends, without an error, when `cancelled` aborts.
  */
 export async function untilSwitched(
   machine: Machine,
@@ -47,6 +47,10 @@ export async function untilSwitched(
     const requests = await pendingRequests(machine.database.read, environment);
     return { isMet: requests.some(({ id, isQueued }) => id !== request.id && isQueued === 1) };
   });
-  await Promise.race([Promise.all(routed), dispensed(), overtaken]).finally(() => done.abort());
+  await Promise.race([Promise.all(routed), dispensed(), overtaken])
+    .catch((error: unknown) => {
+      if (!cancelled.aborted) throw error;
+    })
+    .finally(() => done.abort());
   return [...pending];
 }
