@@ -111,7 +111,7 @@ function* rebuild(
     });
   for (const id of ending) change(tables, (fold) => scheduleProbe(fold, tables.invocations.edit(id)));
   for (const { id } of admitted.toSorted(
-    (a, b) => a.rank - b.rank || b.priority - a.priority || a.seq - b.seq,
+    (a, b) => a.rank - b.rank || b.priority - a.priority || a.seq - b.seq || (a.id < b.id ? -1 : 1),
   )) {
     change(tables, (fold) => startAttempt(fold, tables.invocations.edit(id)));
     // An empty record sets the timers that every record checks at its end.
