@@ -33,7 +33,7 @@ export function createData(data: string, count: number): void {
 /** Adds partitions to a stopped data directory, and returns the IDs that are exceptions in its new layout. */
 export async function growData(data: string, count: number): Promise<string[]> {
   await growDirectory(data, count);
-  return Object.keys(readLayout(data).exceptions);
+  return Object.keys(readLayout(data).exceptions ?? {});
 }
 
 export async function servePartitions(t, services, settings = {}) {
