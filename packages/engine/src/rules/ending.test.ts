@@ -160,6 +160,19 @@ for (const [count, sliceSize] of [
       assert.deepEqual([isWaiting(caller), row(callee).open.has(attach)], [false, true]);
     });
 
+    it("are not awaited if they attach to a race loser whose caller has succeeded", () => {
+      const { invoke, call, end, attempt, settled, advance, isWaiting } = start();
+      const root = invoke(0);
+      const loser = settled(attempt(root).call("shop/buy", OWNED)).id;
+      const callee = call(loser, 1);
+      settled(attempt(root).send({ type: MessageType.CancelCalls, call: 2 }));
+      settled(attempt(root).return("done"));
+      end(loser);
+      settled(attempt(callee).attach(loser));
+      advance(1_000);
+      assert.ok(!isWaiting(loser));
+    });
+
     it("are not awaited after an operator has abandoned the calls", () => {
       const { invoke, call, end, act, fail, row, isWaiting } = start();
       const caller = invoke(0);

@@ -21,8 +21,8 @@ const WAITS_MAX = 32;
 /** Returns a `probe` task for each call of a failed invocation. */
 export function probeTasks(tables: Tables, row: Readonly<Invocation>): Task[] {
   // If only a cancelled call leads to the invocation, no probe can succeed. See `nextOf`.
-  if (row.extras?.cancelReason === "caller" && row.waiters.length <= 1 && row.target.kind !== "exclusive")
-    return [];
+  const hasOtherWaiter = row.waiters.some(({ id }) => id !== row.source.id);
+  if (row.extras?.cancelReason === "caller" && !hasOtherWaiter && row.target.kind !== "exclusive") return [];
   return pendingCalls(tables, row).flatMap((number): Task | [] => {
     const call = row.open.get(number);
     if (call === undefined || isUnconfirmed(call)) return [];

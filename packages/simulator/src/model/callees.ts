@@ -70,7 +70,10 @@ export function fireEnding(state: ModelState, caller: ModelInvocation): void {
   const { ending, id: source, cancelReason, waiters, target } = caller;
   if (ending?.isWaiting === false && typeof ending.next !== "number")
     return complete(state, caller, { kind: "failure", failure: ending.next });
-  const isCovered = cancelReason === "caller" && waiters.length <= 1 && target.kind !== "exclusive";
+  const isCovered =
+    cancelReason === "caller" &&
+    waiters.every(({ id }) => id === caller.source.id) &&
+    target.kind !== "exclusive";
   const ids = isCovered ? [] : openCalls(caller).filter((id) => requestOf(caller, id) === undefined);
   defer(
     state,
