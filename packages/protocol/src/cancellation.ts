@@ -51,13 +51,23 @@ export type StopDetails = {
   readonly abandonedSteps?: readonly string[];
 };
 
-export function stopDetailsOf(
-  failure: WithMetadata & { readonly code: number; readonly message: string },
-): StopDetails {
-  // The engine stores this constant when a request cancels an invocation that has not started.
-  const isRequested =
-    failure.code === 409 && failure.message === "cancelled" && (failure.metadata ?? []).length === 0;
-  const cancelReason = isRequested ? "request" : cancelReasonOf(failure);
+type StoredFailure = WithMetadata & { readonly code: number; readonly message: string };
+
+/**
+ * Recognizes the engine's failures for a kill, and for a requested cancellation before the first attempt. Restate's protocol fixes
+ * both as constants without metadata. An error that a Holdfast SDK handler throws always has metadata.
+ */
+export function engineStopOf({
+  code,
+  message,
+  metadata = [],
+}: StoredFailure): "killed" | "cancelled" | undefined {
+  if (code !== 409 || metadata.length > 0) return undefined;
+  return message === "killed" || message === "cancelled" ? message : undefined;
+}
+
+export function stopDetailsOf(failure: StoredFailure): StopDetails {
+  const cancelReason = engineStopOf(failure) === "cancelled" ? "request" : cancelReasonOf(failure);
   const abandonedSteps = abandonedStepsOf(failure);
   return { ...(cancelReason && { cancelReason }), ...(abandonedSteps.length > 0 && { abandonedSteps }) };
 }

@@ -542,6 +542,7 @@ export {
   abandonedStepsOf,
   CANCEL_REASON_KEY,
   cancelReasonOf,
+  engineStopOf,
   stopDetailsOf,
   type StopDetails,
   type CancellationRule,

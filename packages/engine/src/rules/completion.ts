@@ -39,7 +39,7 @@ const CLOSING_TASKS = { sleep: "clear-timer", event: "leave-topic", call: "leave
 
 export function completeInvocation(fold: Fold, row: Invocation, outcome: Result): void {
   forwardPendingStop(fold, row);
-  recordOutcome(fold, row, outcome);
+  recordOutcome(fold, row, withTimeoutReason(row, outcome));
 }
 
 /**
@@ -48,8 +48,7 @@ export function completeInvocation(fold: Fold, row: Invocation, outcome: Result)
  */
 export function recordOutcome(fold: Fold, row: Invocation, outcome: Result): void {
   assert(row.status !== "completed", `second outcome for ${row.id}`);
-  const result: Result =
-    outcome.kind === "void" ? { kind: "value", value: NO_BYTES } : withTimeoutReason(row, outcome);
+  const result: Result = outcome.kind === "void" ? { kind: "value", value: NO_BYTES } : outcome;
   const wasQueued = row.status === "queued";
   endStreams(fold, row, result);
   releaseSlot(fold, row);

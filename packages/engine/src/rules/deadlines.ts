@@ -4,7 +4,6 @@
  */
 import {
   CANCEL_REASON_KEY,
-  KILLED,
   MessageType,
   type CallCommand,
   type OneWayCallCommand,
@@ -67,6 +66,6 @@ export function withTimeoutReason(row: Readonly<Invocation>, result: Result): Re
   if (result.kind !== "failure" || row.extras?.isPastDeadline !== true || row.restateVersion === 0)
     return result;
   const { code, message, metadata = [] } = result.failure;
-  if (code !== 409 || message === KILLED || metadata.length > 0) return result;
+  if (code !== 409 || metadata.length > 0) return result;
   return { kind: "failure", failure: { code, message, metadata: [[CANCEL_REASON_KEY, "timeout"]] } };
 }

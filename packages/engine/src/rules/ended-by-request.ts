@@ -1,5 +1,5 @@
 /** Distinguishes cancellations, kills and displaced calls from failures. */
-import { cancelReasonOf, KILLED, type Failure } from "@holdfast/protocol";
+import { cancelReasonOf, type Failure } from "@holdfast/protocol";
 
 import type { Invocation } from "../rows.ts";
 
@@ -36,9 +36,9 @@ export function wasDisplaced({ metadata = [] }: Failure): boolean {
   return metadata.length === 1 && key === "holdfast.code" && DISPLACED.has(code);
 }
 
-/** Returns true if the invocation failed because of its own deadline or that of a callee. An operator's kill takes precedence. */
+/** Returns true if the invocation failed because of its own deadline or that of a callee. */
 export function hasTimedOut({ result, extras }: Readonly<Invocation>): boolean {
-  if (result?.kind !== "failure" || result.failure.message === KILLED) return false;
+  if (result?.kind !== "failure") return false;
   const reason = cancelReasonOf(result.failure) ?? extras?.cancelReason;
   return reason === "timeout" || reason === "callee-timeout";
 }

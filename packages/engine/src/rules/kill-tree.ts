@@ -5,7 +5,7 @@ import type { Invocation } from "../rows.ts";
 import type { Task } from "../task-rows.ts";
 import { calleesOf, fitsInRecord, visitCallTree } from "./call-tree.ts";
 import { recordOutcome } from "./completion.ts";
-import type { Fold } from "./fold.ts";
+import { setExtras, type Fold } from "./fold.ts";
 import { ANCESTORS_MAX, killTasks, pendingStop } from "./pending-stops.ts";
 import { invokedBy, isCreatedBy, needsJournalTasks, requestedBy } from "./restate-kill.ts";
 import { pushTasks, scheduleStack, type TaskStack } from "./tasks.ts";
@@ -76,5 +76,7 @@ function killAndPush(fold: Fold, stack: TaskStack, row: Invocation): void {
 function kill(fold: Fold, row: Invocation): void {
   if (row.status === "running")
     fold.effects.push({ kind: "abort-attempt", id: row.id, attempt: row.attempt, reason: KILLED });
+  // The kill replaces a deadline as the cause of the failure.
+  if (row.extras?.cancelReason === "timeout") setExtras(row, { cancelReason: undefined });
   recordOutcome(fold, row, { kind: "failure", failure: { code: 409, message: "killed" } });
 }

@@ -3,9 +3,9 @@ import {
   abandonedStepsOf,
   stopDetailsOf,
   decodeValue,
+  engineStopOf,
   FAILURE_HEADER,
   isStoredBytes,
-  KILLED,
   rawBytesOf,
   type Failure,
   type FailureHeader,
@@ -67,9 +67,7 @@ function decodeOriginal(
 function describeFailure(failure: Failure): FailedInvocation["failure"] {
   const { name, message, code, status, data } = errorOf(failure);
   const { cancelReason } = stopDetailsOf(failure);
-  // This stored constant is the only record of a kill.
-  const isKill = status === 409 && message === KILLED && failure.metadata?.length === 0;
-  const fallback = isKill ? "killed" : cancelReason === undefined ? "invocation-failed" : "cancelled";
+  const fallback = engineStopOf(failure) ?? (cancelReason === undefined ? "invocation-failed" : "cancelled");
   return {
     name,
     message,

@@ -5,7 +5,7 @@
 import {
   abandonedStepsOf,
   CANCEL_REASON_KEY,
-  cancelReasonOf,
+  stopDetailsOf,
   decodeValue,
   encodeValue,
   ErrorBehavior,
@@ -164,7 +164,7 @@ export function errorOf(failure: Failure, isOfCallee = false): TerminalError {
     Object.setPrototypeOf(error, errorClass.prototype as object);
   }
   if (name !== undefined && name !== error.name) define(error, "name", name);
-  const reason = cancelReasonOf(failure);
+  const reason = stopDetailsOf(failure).cancelReason;
   const isTimeout = reason === "timeout" || reason === "callee-timeout";
   if (isOfCallee && (reason !== undefined || error instanceof CancelledError))
     define(error, "cancelReason", isTimeout ? "callee-timeout" : "callee");

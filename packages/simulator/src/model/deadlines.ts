@@ -63,7 +63,6 @@ export function withTimeoutReason(invocation: ModelInvocation, result: Result): 
   if (result.kind !== "failure" || invocation.isPastDeadline !== true || !usesRestateSdk(invocation))
     return result;
   const { failure } = result;
-  if (failure.code !== 409 || failure.message === "killed" || failure.metadata?.[0] !== undefined)
-    return result;
+  if (failure.code !== 409 || failure.metadata?.[0] !== undefined) return result;
   return { kind: "failure", failure: { ...failure, metadata: [[CANCEL_REASON_KEY, "timeout"]] } };
 }

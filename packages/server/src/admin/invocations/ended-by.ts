@@ -1,16 +1,14 @@
 /** Distinguishes cancelled and killed invocations from failed ones. All of them have the result "failure". */
 
 import { endedByRequest, isUnreached, hasTimedOut, type Invocation, type Tables } from "@holdfast/engine";
-import { KILLED, type InvocationSummary, type JournalEntryInfo } from "@holdfast/protocol";
+import { engineStopOf, type InvocationSummary, type JournalEntryInfo } from "@holdfast/protocol";
 
 /** The status of a cancellation and of a kill. A cancelled handler that ends with another status has failed on its own. */
 const CONFLICT = 409;
 
 export function endedBy(row: Readonly<Invocation>): Pick<InvocationSummary, "endedBy"> {
   if (row.result?.kind !== "failure" || row.result.failure.code !== CONFLICT || hasTimedOut(row)) return {};
-  // This stored constant is the only record of a kill. An error that a handler throws has metadata, except with Restate's SDKs.
-  const { message, metadata = [] } = row.result.failure;
-  if (message === KILLED && metadata.length === 0) return { endedBy: "kill" };
+  if (engineStopOf(row.result.failure) === "killed") return { endedBy: "kill" };
   // A handler that ran without receiving a cancellation has thrown an error of its own, or that of a callee.
   return row.cancelledInAttempt > 0 || (isUnreached(row) && endedByRequest(row)) ? { endedBy: "cancel" } : {};
 }
