@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { hasTimedOut } from "@holdfast/engine";
 import { handler, object, service, TerminalError } from "@holdfast/sdk";
 
 import { checkInvocations } from "../admin/check/check.ts";
@@ -181,3 +182,61 @@ for (const cancellation of ["once", "strict"])
     );
     assert.deepEqual([report.total, report.goOn], [2, 2]);
   });
+
+for (const cancellation of ["once", "strict"])
+  test(`a deadline that passes while a failed ${cancellation} handler waits is not the cause`, async (t) => {
+    const body = ({ roll }) => Promise.all([roll("stubborn"), roll("bad")]);
+    const { again, log } = await prepare(t, body, { cancellation, timeout: "3s" });
+    assert.deepEqual([await again(), log], [["stubborn", "bad"], ["switch bad"]]);
+  });
+
+for (const source of ["a callee", "the handler"])
+  test(`an operator decides whether to restart after an error from ${source} and a final cleanup`, async (t) => {
+    const body = async ({ ctx, note, roll, world }) => {
+      await note(ctx, "acquire");
+      try {
+        const slow = roll("slow");
+        await (source === "a callee" ? roll("bad") : ctx.sleep("1s"));
+        if (world.isBroken) throw new TerminalError("bug");
+        return await slow;
+      } finally {
+        await ctx.cleanup((c) => note(c, "release"));
+      }
+    };
+    const { again, log } = await prepare(t, body, { cancellation: "strict" });
+    await assert.rejects(again(), { code: "restart-unsafe" });
+    assert.equal(await again({ fromCommand: "all-failed" }), "slow");
+    assert.deepEqual(log.slice(-2), ["switch slow", "release"]);
+  });
+
+test("a caller learns that its callee was cancelled before it started", async () => {
+  const locks = object("locks", { hold: (ctx) => ctx.sleep("1d") });
+  const jobs = service("jobs", {
+    async run(ctx) {
+      await ctx.send(locks.hold, "a");
+      const call = ctx.call(locks.hold, "a");
+      ctx.cancel(await call.invocationId);
+      return call.catch((error) => error.cancelReason);
+    },
+  });
+  await using engine = await createTestEngine({ services: [jobs, locks], log: () => {} });
+  assert.equal(await engine.call(jobs.run), "callee");
+});
+
+test("a kill replaces a deadline as the cause, and an error with the same message does not", async () => {
+  const jobs = service("jobs", {
+    run: handler({ timeout: "1s" }, async (ctx) => {
+      await ctx.sleep("1d").catch(() => ctx.sleep("1m"));
+      throw new TerminalError("killed");
+    }),
+  });
+  await using engine = await createTestEngine({ services: [jobs], log: () => {} });
+  const runs = [await engine.send(jobs.run), await engine.send(jobs.run)];
+  await engine.advance("2s");
+  await runs[0].act("kill");
+  await engine.advance("2m");
+  assert.deepEqual(
+    runs.map((run) => hasTimedOut(rowOf(engine, run.invocationId))),
+    [false, true],
+  );
+});

@@ -50,6 +50,13 @@ export const REPORT_WORDS = [
 
 const CANCELLED = 409;
 
+const STOPPED: Cause = {
+  kind: "stopped",
+  failed: [],
+  since: Infinity,
+  reason: "the handler was interrupted and resumes where it stopped",
+};
+
 /**
  * Returns the cause of the invocation's failure. `work` is the list of commands without the trailing undo steps. `takesAll`
  * means that an operator has confirmed that no later work compensated for a failure or reversed a step. Throws
@@ -57,7 +64,8 @@ const CANCELLED = 409;
  */
 export function* causeOf(history: History, work: readonly Step[], takesAll: boolean): Work<Cause> {
   const { row, steps, isEndedByHandler, ending, cancels, cancelled } = history;
-  const [cancelledAt = Infinity] = cancels;
+  // A cancellation that arrived after the handler had failed is not the cause.
+  const cancelledAt = cancels.find((at) => at < (ending?.at ?? Infinity)) ?? Infinity;
   const effects = work.filter(hasEffect);
   const deeds = yield* filter(effects, 3, (step) => !onlyTells(step));
   const lastDeedAt = deeds.at(-1)?.issuedAt ?? 0;
@@ -66,13 +74,7 @@ export function* causeOf(history: History, work: readonly Step[], takesAll: bool
     ending === undefined &&
     work.length === steps.length &&
     (cancels.length === 0 || lastDeedAt > cancelledAt);
-  if (isStopped)
-    return {
-      kind: "stopped",
-      failed: [],
-      since: Infinity,
-      reason: "the handler was interrupted and resumes where it stopped",
-    };
+  if (isStopped) return STOPPED;
   const requireLast = (since: number, what: string): void => {
     const next = deeds.find(({ issuedAt }) => issuedAt > since);
     if (next !== undefined && !takesAll)
@@ -89,7 +91,7 @@ export function* causeOf(history: History, work: readonly Step[], takesAll: bool
   const failedLater =
     failureOf(row)?.code !== CANCELLED &&
     failures.some(({ issuedAt, doneAt }) => issuedAt > cancelledAt && doneAt > lastDeedAt);
-  if (cancels.length > 0 && !failedLater) {
+  if (cancelledAt < Infinity && !failedLater) {
     requireLast(cancelledAt, "the cancellation");
     // Calls that were in flight were cancelled along with the invocation.
     const failed = failures.filter(({ issuedAt, doneAt }) => issuedAt < cancelledAt && doneAt > cancelledAt);
@@ -111,9 +113,10 @@ export function* causeOf(history: History, work: readonly Step[], takesAll: bool
   if (first === undefined) {
     const last = unwanted.at(-1);
     if (last !== undefined) requireLast(last.doneAt, `${nameOf(last)} failed`);
-    const cleanup = deeds.find(({ index }) => index > (ending?.index ?? Infinity));
+    const end = firstOfEnding(history, work)?.index ?? Infinity;
+    const cleanup = deeds.find(({ index }) => index >= end);
     if (cleanup !== undefined && !takesAll)
-      throw new UnsafeRestart(`after the handler failed, it cleaned up with ${nameOf(cleanup)}`, true);
+      throw new UnsafeRestart(`the handler failed and cleaned up with ${nameOf(cleanup)}`, true);
     return {
       kind: "threw",
       failed,
@@ -124,6 +127,14 @@ export function* causeOf(history: History, work: readonly Step[], takesAll: bool
   const since = failed.reduce((least, { doneAt }) => Math.min(least, doneAt), Infinity);
   const others = failed.length === 1 ? "" : ` and ${failed.length - 1} more`;
   return { kind: "failed", failed, since, reason: `${nameOf(first)}${others} failed` };
+}
+
+/**
+ * Returns the first of the trailing commands that clean up or end calls. A `finally` block runs before the SDK sees the error, so
+ * its cleanup precedes the command that ends the calls.
+ */
+export function firstOfEnding({ ending }: History, work: readonly Step[]): Step | undefined {
+  return work[work.slice(0, ending?.index).findLastIndex(({ command }) => command.isCleanup !== true) + 1];
 }
 
 /**

@@ -6,7 +6,7 @@
 import { canWaitAgain, ROW_COST, type Invocation, type Tables, type Work } from "@holdfast/engine";
 import { FIRST_AWAKEABLE_SIGNAL, formatAwakeableId, MessageType } from "@holdfast/protocol";
 
-import { causeOf, type Cause } from "./cause.ts";
+import { causeOf, firstOfEnding, type Cause } from "./cause.ts";
 import { refuseSecondEmit, refuseStaleEvent } from "./event-check.ts";
 import {
   failureOf,
@@ -88,8 +88,8 @@ export function* restartPointOf(
   yield passOver(work);
   const results = [...again].map(({ doneAt }) => doneAt).filter((at) => at < Infinity);
   const horizon = results.reduce((least, at) => Math.min(least, at), cause.since);
-  const reached =
-    work.find((step) => step.issuedAt > horizon || step === history.ending)?.index ?? work.length;
+  const ending = cause.kind === "threw" ? firstOfEnding(history, work) : history.ending;
+  const reached = work.find((step) => step.issuedAt > horizon || step === ending)?.index ?? work.length;
   const kept = work.slice(0, reached);
   const { calls, lost } = yield* checkOpen(tables, history, kept, again, state.isLocked && !sharesLock);
   const limits = [
@@ -130,7 +130,9 @@ export function* restartPointOf(
   refuseStaleEvent(work, takenBack);
   yield passOver(work);
   const stale = staleSignals(diagnosis, before);
-  const cancels = cause.kind === "cancelled" ? history.cancels : [];
+  const cancels = history.cancels.filter(
+    (at) => cause.kind === "cancelled" || at > (history.ending?.at ?? Infinity),
+  );
   return {
     before,
     dropped: [...results, ...stale, ...cancels, ...kept.flatMap(({ stoppedAt }) => stoppedAt ?? [])],
