@@ -1,4 +1,7 @@
 /** Type tests of `onFailure`. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
 import { handler, object, service, workflow, type FailedInvocation } from "../index.ts";
 
 const alerts = service("alerts", {
@@ -19,3 +22,10 @@ handler({ onFailure: alerts.bare }, async () => {});
 workflow("b", { onFailure: apps.failed }, (ctx) => ctx.call(alerts.other, { id: 1 }, { timeout: "1m" }));
 // @ts-expect-error -- the handler does not take a FailedInvocation
 service("c", { onFailure: alerts.other }, { go: async () => {} });
+
+test("a failure handler remains a handler that others can call", () => {
+  assert.deepEqual(
+    [apps.failed.service, apps.failed.handler, apps.failed.kind],
+    ["apps", "failed", "exclusive"],
+  );
+});
