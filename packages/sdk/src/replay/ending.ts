@@ -7,6 +7,7 @@ import { MessageType, type Command, type Result } from "@holdfast/protocol";
 import { amongCauses, CancelledError, readable, terminalErrorOf, type TerminalError } from "../errors.ts";
 import type { StandardSchema } from "../standard-schema.ts";
 import { withAbandonedSteps } from "./abandoned-steps.ts";
+import { abortedExecutions, whenStopped } from "./aborted-steps.ts";
 import { cancelledAfter, storableFailureOf, type Cancellations } from "./cancellations.ts";
 import type { Commands, IssuedCommand } from "./commands.ts";
 import { warnOfSwallowedCancellation } from "./development-warnings.ts";
@@ -71,6 +72,8 @@ export class Ending {
   hasBegun = false;
   /** True if the handler has finished and will not be retried, and no later `ctx` call has been logged yet. */
   reportsLateCall = false;
+  /** Cancels the wait for aborted steps. Call when the attempt ends. */
+  stopWaiting: (() => void) | undefined = undefined;
   readonly #host: Host;
   readonly #options: EndingOptions;
   readonly #commands: Commands;
@@ -199,6 +202,12 @@ export class Ending {
     if (forgottenOf(this.#operations.unsettled()) !== undefined) await host.whenQuiet();
     refuseForgotten(forgottenOf(this.#operations.unsettled()));
     this.#forgetWaits();
+    for (const { step } of this.undoables)
+      if (step.hasLostRace)
+        logWarning(
+          host,
+          `step ${JSON.stringify(step.name)} lost a race and may have taken effect. Its undo does not run, because the handler succeeded. Race a ctx.call that contains the step instead.`,
+        );
     const { values } = this.#steps;
     const checked = output === undefined ? value : (await checkResult(host.notes, output, value)).value;
     const bytes = values.encode(checked, "result of the handler", values.output());
@@ -212,6 +221,11 @@ export class Ending {
     const recorded = this.#cancelled?.skipToRecordedOutput();
     if (recorded !== undefined) return this.#output(recorded.result);
     if (!this.#hasEndedCalls && this.#needs(MessageType.EndCalls)) await this.#endCalls();
+    const aborted = this.#waitsForSteps ? abortedExecutions(this.#steps) : [];
+    if (aborted.length > 0)
+      await new Promise<void>(
+        (resolve) => void (this.stopWaiting = whenStopped(this.#steps, aborted, resolve)),
+      );
     const failedUndos = await undoAll(this.undoables, this.#steps.values, (...step) => host.runUndo(...step));
     const notUndone = [...new Set(host.strict?.failures), ...failedUndos];
     if (notUndone.length > 0) logWarning(host, `these steps were not undone: ${notUndone.join("; ")}`);
@@ -225,6 +239,20 @@ export class Ending {
       kind: "failure",
       failure: withAbandonedSteps(withNotUndone(failure, notUndone), this.#steps.abandoned, extendsMessage),
     });
+  }
+
+  /**
+   * True if the undo steps and the outcome wait for aborted step functions. Released programs rely on failing at once after a
+   * `Promise.race` or a requested cancellation, so the default rule waits only for the other reasons.
+   */
+  get #waitsForSteps(): boolean {
+    if (
+      this.#commands.cancellation === undefined ||
+      this.#commands.remaining > 0 ||
+      this.#host.start.isTrial === true
+    )
+      return false;
+    return this.#host.strict !== undefined || (this.#cancelled?.reason ?? "request") !== "request";
   }
 
   async #finishCleanup(strict: StrictRule, error: TerminalError): Promise<void> {

@@ -328,7 +328,7 @@ export function logCancelledFailure(logged: Logged, { message, stacktrace }: Err
 
 /** Logs a `ctx` call made after the handler has finished. The call is ignored, and its promise never settles. */
 export function logLateCall(logged: Logged, what: string): void {
-  const message = `${what} was called after the handler had finished, so it has no effect. Await every operation that the handler starts.`;
+  const message = `${what} was called after the handler had finished, so it has no effect. Await every operation that the handler starts. Promise.all does not wait for its other branches after one has failed, but Promise.allSettled does.`;
   log(logged, shown(message, stackOf(new Error(message))), "warn");
 }
 

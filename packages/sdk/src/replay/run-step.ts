@@ -26,6 +26,7 @@ import {
   TimeoutError,
   type TerminalError,
 } from "../errors.ts";
+import { abortedExecutions, whenStopped } from "./aborted-steps.ts";
 import type { CapturedContext } from "./async-contexts.ts";
 import type { Environment, ValuePlace } from "./environment.ts";
 import {
@@ -145,6 +146,10 @@ export class RunStep {
     return left.filter((one) => one.invocationId === invocationId && one.completionId === this.completionId);
   }
 
+  get hasLostRace(): boolean {
+    return this.#cancellation !== undefined;
+  }
+
   /** Aborts the step, and records `error` as its result. A held step may still get its result from the journal. */
   cancel(error: CancelledError): void {
     this.#cancellation = error;
@@ -173,6 +178,12 @@ export class RunStep {
     if (this.#delayMs > 0) {
       this.#backOff(this.#delayMs, FAILED_EARLIER);
       this.#delayMs = 0;
+      return;
+    }
+    const aborted = this.operation.isCleanup ? abortedExecutions(this.#steps) : [];
+    if (aborted.length > 0) {
+      this.state = "waiting";
+      this.#stopTimer = whenStopped(this.#steps, aborted, () => this.start());
       return;
     }
     const blocking = this.#blocking();

@@ -933,6 +933,7 @@ export class Session implements SdkEnd {
     this.#endGrace();
     this.notes.close();
     this.strict?.close();
+    this.#ending.stopWaiting?.();
     this.#stopPatience?.();
     this.#steps.close(abortReason ?? RETURNED, blocks);
     if (abortReason === undefined) return;

@@ -192,3 +192,12 @@ it("the test engine warns once about the loser of a Promise.race", async () => {
   assert.equal(logged.length, 1);
   assert.match(logged[0], /ctx.signal\("b"\).*Use ctx.race/);
 });
+
+it("a handler that succeeds reports a cancelled loser that is not undone", async () => {
+  const book = (ctx, name) => ctx.run(name, () => name, { undo() {} });
+  const { logged } = await play(
+    (ctx) => ctx.race([book(ctx, "a"), book(ctx, "b")], { cancelLosers: true }),
+    [],
+  );
+  assert.match(logged.join(), /^step "b" lost a race/);
+});
