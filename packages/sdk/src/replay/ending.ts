@@ -54,6 +54,7 @@ interface Host extends Logged {
   register(operation: Operation): void;
   runUndo(undoes: RunStep, ...step: Parameters<RunUndoStep>): Promise<unknown>;
   whenQuiet(): Promise<void>;
+  inTurn(work: Promise<void>): Promise<void>;
   complete(): void;
   failWith(error: unknown): void;
 }
@@ -112,8 +113,11 @@ export class Ending {
     if (this.#host.isOver || this.hasBegun) return;
     const { strict } = this.#host;
     if (result.kind === "returned" && strict?.isCleaningUp === true && strict.error === undefined) {
-      // The handler counts as running until its cleanup has finished. Neither promise can be rejected.
-      void strict.whenIdle().then(() => this.finish(result));
+      // The handler counts as running until its cleanup has finished, and no branch starts more. Nothing here rejects.
+      void strict
+        .whenIdle()
+        .then(() => this.#host.inTurn(Promise.resolve()))
+        .then(() => this.finish(result));
       return;
     }
     this.hasBegun = true;
@@ -220,12 +224,14 @@ export class Ending {
     this.#forgetWaits();
     const recorded = this.#cancelled?.skipToRecordedOutput();
     if (recorded !== undefined) return this.#output(recorded.result);
-    if (!this.#hasEndedCalls && this.#needs(MessageType.EndCalls)) await this.#endCalls();
+    const calls = !this.#hasEndedCalls && this.#needs(MessageType.EndCalls) ? this.#endCalls() : undefined;
+    // Await the steps first. Awaiting the calls can suspend the attempt, and another process cannot see these functions.
     const aborted = this.#waitsForSteps ? abortedExecutions(this.#steps) : [];
     if (aborted.length > 0)
       await new Promise<void>(
         (resolve) => void (this.stopWaiting = whenStopped(this.#steps, aborted, resolve)),
       );
+    if (calls !== undefined) await calls;
     const failedUndos = await undoAll(this.undoables, this.#steps.values, (...step) => host.runUndo(...step));
     const notUndone = [...new Set(host.strict?.failures), ...failedUndos];
     if (notUndone.length > 0) logWarning(host, `these steps were not undone: ${notUndone.join("; ")}`);

@@ -197,7 +197,14 @@ it("a handler that returns waits for its cleanup", async () => {
       await c.sleep("1h");
       c.state.set(await ctx.run("name", () => "released"), true);
     });
-  const { error, keys } = await stopped((ctx) => void cleanUp(ctx), { cancels: false });
+  const { error, keys } = await stopped(
+    (ctx) =>
+      void ctx
+        .cleanup((c) => c.sleep("1m"))
+        .then(ignore)
+        .then(() => cleanUp(ctx)),
+    { cancels: false },
+  );
   assert.deepEqual([error, keys], [undefined, ["released"]]);
 });
 
