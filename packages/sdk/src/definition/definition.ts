@@ -122,6 +122,13 @@ export function defineHandler(
   else warnOfUnknownOptions(spec, HANDLER_OPTIONS, `handler ${what}`);
   checkWebhookOptions(spec, place.kind, what);
   const input = requireSchema(spec.input, `input of ${what}`);
+  const subscription = subscriptionOf(what, place.kind, spec, isRaw(input));
+  const cancelOn = eventsIn(spec, "cancelOn", what).map((event) => event.name);
+  const common = subscription?.events.find((event) => cancelOn.includes(event.name));
+  if (place.kind === "run" && common !== undefined)
+    throw new TypeError(
+      `${what} has the event "${common.name}" in both on and cancelOn. A workflow runs once per key, so a second event would cancel the run and start nothing. Use a service or an object to keep only the newest run.`,
+    );
   return {
     service,
     name,
@@ -131,8 +138,8 @@ export function defineHandler(
     isRaw: isRaw(input),
     output: requireSchema(spec.output, `output of ${what}`),
     tags,
-    subscription: subscriptionOf(what, place.kind, spec, isRaw(input)),
-    cancelOn: eventsIn(spec, "cancelOn", what).map((event) => event.name),
+    subscription,
+    cancelOn,
     promises: place.promises,
     since: sinceNamesIn(called),
     run: called,

@@ -105,6 +105,15 @@ describe("cancelOn", () => {
     assert.equal(engine.warningsOf("has no key"), 1);
   });
 
+  it("rejects a workflow that one event both starts and cancels", () => {
+    const options = { on: removed, cancelOn: [removed] };
+    assert.throws(
+      () => workflow("flow", options, async () => 1),
+      /both on and cancelOn.*Use a service or an object/,
+    );
+    service("jobs", { run: handler(options, async () => 1) });
+  });
+
   it("rejects a value that is not an event, and the option on a service", async () => {
     for (const cancelOn of ["removed", undefined, [{ event: removed }]])
       assert.throws(

@@ -166,6 +166,8 @@ function subscriptionProblem(
   for (const [option, names] of Object.entries({ on, cancelOn }))
     if (!Array.isArray(names) || names.some((name) => typeof name !== "string" || !EVENT_NAME.test(name)))
       return `"${option}" of ${owner} must be a list of event names`;
+  if (kind === "run" && (on as string[]).some((name) => (cancelOn as string[]).includes(name)))
+    return `${owner} has the same event in "on" and "cancelOn", but a workflow runs once per key. Use a service or an object`;
   if (batch === undefined) return undefined;
   const { size, withinMs } = isObject(batch) ? batch : {};
   const isCount = (value: unknown, min: number, max: number): boolean =>
