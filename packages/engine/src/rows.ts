@@ -208,7 +208,10 @@ export type InvocationExtras = CallExtras & {
   /** The reason of the first cancellation, unless it was a request. It is kept after completion. */
   readonly cancelReason?: CancelReason;
   readonly ending?: Ending;
-  /** Set if a send started the invocation, and a call could join it through its idempotency key or workflow key. */
+  /**
+   * Set if a send started the invocation, and a call could join it through its idempotency key or workflow key. Also set on the
+   * restart of a detached invocation, which can outlive its original. See `isDetached`.
+   */
   readonly isSent?: true;
   /** Set while a scheduled invocation is counted by `DeadlockTables.countAwaitedDelay`. */
   readonly isAwaitedDelay?: true;

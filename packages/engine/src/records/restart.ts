@@ -13,6 +13,7 @@ import type { RestartRecord } from "../record.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
 import { begin } from "../rules/admission.ts";
 import { pin } from "../rules/attempt-start.ts";
+import { isDetached } from "../rules/call-ownership.ts";
 import { refuseMisplaced } from "../rules/call-placement.ts";
 import { watchCancelEvents } from "../rules/cancel-on.ts";
 import { countCancel, isCancel } from "../rules/cancel-signal.ts";
@@ -77,6 +78,7 @@ export function createRestart(
     for (const list of known.extras.lists) holdList(fold, row, list);
     setExtras(row, { listBytes: known.extras.listBytes });
   }
+  if (isEighthEdition(fold.tables.settings) && isDetached(known)) setExtras(row, { isSent: true });
   const timeoutMs = known.extras?.queueing?.timeoutMs;
   if (timeoutMs !== undefined) setExtras(row, { queueing: { timeoutMs } });
   // No stored event follows the cutoff of a restart, so this never cancels it.

@@ -27,16 +27,14 @@ export function isSpared(
   const isOther = ({ id, kind, completionId }: Waiter): boolean =>
     id !== source || (kind === "call" && completionId !== number);
   return (
-    isDetached(tables, callee) ||
+    isDetached(callee) ||
     callee.waiters.some((waiter) => isOther(waiter) && isWaiting(tables, waiter, callee.id))
   );
 }
 
 /** Returns true if something other than a call started the invocation, or the one that it was restarted from. */
-function isDetached({ invocations }: Tables, row: Readonly<Invocation>): boolean {
-  let first: Readonly<Invocation> | undefined = row;
-  while (first?.source.kind === "restart") first = invocations.get(first.source.id);
-  return first !== undefined && (first.source.kind !== "invocation" || first.extras?.isSent === true);
+export function isDetached({ source, extras }: Readonly<Invocation>): boolean {
+  return (source.kind !== "invocation" && source.kind !== "restart") || extras?.isSent === true;
 }
 
 function isWaiting(tables: Tables, waiter: Waiter, target: string): boolean {

@@ -7,6 +7,7 @@ import { checkTables } from "../check/check-tables.ts";
 import { object, service } from "../testing/handlers.ts";
 import { Partitions } from "../testing/partitions.ts";
 import { World } from "../testing/world.ts";
+import { isSpared } from "./call-ownership.ts";
 
 const SERVICES = [service("shop", ["buy"]), object("cart", ["add"])];
 const OWNED = { meta: { cancellation: "once" } } as const;
@@ -223,4 +224,19 @@ it("does not cancel a restart again because it has kept a cancellation", () => {
   world.must({ kind: "restart", id: attempt.id, newId: "again", fromCommand: 2, deployment: undefined });
   world.attempt("again").suspend([sleep]);
   assert.equal(world.tables.invocations.get("again").cancelledInAttempt, 0);
+});
+
+it("spares the restart of a detached invocation after the original has been removed", () => {
+  const world = new World({ services: SERVICES });
+  const sent = world.invoke("shop/buy");
+  const called = world.attempt(sent).call("shop/buy", OWNED).id;
+  const spared = [called, sent].map((id) => {
+    const newId = `${id} again`;
+    world.attempt(id).return(FAILED);
+    world.must({ kind: "restart", id, newId, fromCommand: 0, deployment: undefined });
+    world.must({ kind: "purge", id });
+    assert.equal(world.tables.invocations.get(id), undefined);
+    return isSpared(world.tables, world.tables.invocations.get(newId), { source: "caller", number: 1 });
+  });
+  assert.deepEqual(spared, [false, true]);
 });

@@ -51,13 +51,11 @@ export function isSpared(
       ? id !== source || completionId !== number
       : id !== source && state.invocations.get(id)?.ending === undefined,
   );
-  return others.length > 0 || isDetached(state, callee);
+  return others.length > 0 || isDetached(callee);
 }
 
-function isDetached(state: ModelState, { source, isSent }: ModelInvocation): boolean {
-  if (source.kind !== "restart") return source.kind !== "invocation" || isSent === true;
-  const original = state.invocations.get(source.id);
-  return original !== undefined && isDetached(state, original);
+export function isDetached({ source, isSent }: ModelInvocation): boolean {
+  return isSent === true || !["invocation", "restart"].includes(source.kind);
 }
 
 export function reasonOf({ number }: Task): CancelReason {

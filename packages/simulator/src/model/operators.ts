@@ -3,6 +3,7 @@
 import { unreachable, type ActionRecord, type RecordBody } from "@holdfast/engine";
 import { MessageType, type JournalMessage } from "@holdfast/protocol";
 
+import { isDetached } from "./call-state.ts";
 import { reschedule, waitFor } from "./calls.ts";
 import { cancelKeyFor } from "./cancel-keys.ts";
 import { requestEvent } from "./events.ts";
@@ -172,6 +173,7 @@ function restart(state: ModelState, record: RecordOf<"restart">) {
     startAt: old.attempt === 0 ? old.dueAt : 0,
     journal: entries.map((entry) => ({ ...entry, attempt: 0 })),
     prepare: (invocation) => {
+      invocation.isSent = isDetached(old);
       invocation.hasRequestedDeployment = deployment !== undefined;
       for (const [completionId, command] of unanswered) askAgain(state, invocation, completionId, command);
     },
