@@ -130,7 +130,7 @@ export const executionErrors = {
     status: 409,
     source: "invocation",
     message: "The invocation was cancelled",
-    hint: "An operator, a caller or another handler cancelled the invocation. The invocation's events show when.",
+    hint: "A timeout, an event, an operator, a caller or another handler cancelled the invocation. The invocation's events show when.",
   },
   killed: {
     status: 409,

@@ -36,3 +36,22 @@ test("a long wait for a cancelled callee is an incident, until an operator ends 
   await performAction(engine, row(), { action: "abandon-calls" });
   assert.deepEqual([await harness.kindsAfter(10), undos, row().result.failure.message], [[], 1, "too slow"]);
 });
+
+test("the incident promises no undo steps after exhausted retries", async (t) => {
+  const shop = service(
+    "shop",
+    { retry: { attempts: 1, whenExhausted: "kill" } },
+    {
+      ship: (ctx) => ctx.sleep("1d").catch(() => ctx.sleep("1d")),
+      async order(ctx) {
+        await Promise.race([ctx.call(shop.ship), ctx.sleep("1s")]);
+        throw new Error("bug");
+      },
+    },
+  );
+  const harness = await WatchHarness.start(t, [shop]);
+  await harness.past.client.send(shop.order);
+  const { outlook, actions } = (await harness.after(14)).open.find(({ kind }) => kind === "callees");
+  assert.match(outlook, /No undo steps run/);
+  assert.doesNotMatch(JSON.stringify(actions), /undo/);
+});

@@ -9,7 +9,7 @@ import type { Seen, Survey } from "./survey.ts";
 const LONG_MS = 10 * MINUTE;
 const STATUSES = ["running", "suspended"] as const;
 
-type Waiting = Seen & { readonly since: number; readonly callee: string };
+type Waiting = Seen & { readonly since: number; readonly callee: string; readonly runsUndo: boolean };
 
 export async function findCalleeWaits(survey: Survey): Promise<Finding[]> {
   const before = survey.now - LONG_MS;
@@ -18,10 +18,10 @@ export async function findCalleeWaits(survey: Survey): Promise<Finding[]> {
     const waiting: Waiting[] = [];
     const query = { ...handler, status: STATUSES, reason: ["callees"], createdBefore: before } as const;
     for await (const row of survey.rows(query, limit)) {
-      const { since = survey.now, calls = 0 } = row.extras?.ending ?? {};
+      const { since = survey.now, calls = 0, failure } = row.extras?.ending ?? {};
       if (calls === 0 || since > before) continue;
       const callee = [...row.open.values()].find(({ kind }) => kind === "call")?.detail ?? "";
-      waiting.push({ ...survey.see(row), since, callee });
+      waiting.push({ ...survey.see(row), since, callee, runsUndo: failure === undefined });
     }
     const [longest] = waiting.toSorted((a, b) => a.since - b.since);
     if (longest !== undefined) findings.push(await findingOf(survey, handler, longest, waiting));
@@ -32,7 +32,7 @@ export async function findCalleeWaits(survey: Survey): Promise<Finding[]> {
 async function findingOf(
   survey: Survey,
   of: Handler,
-  { id, since, callee }: Waiting,
+  { id, since, callee, runsUndo }: Waiting,
   all: readonly Waiting[],
 ): Promise<Finding> {
   const { who, behind, queued: _queued, ...hit } = await survey.hit(all, { ...of, reason: "callees" });
@@ -46,15 +46,22 @@ async function findingOf(
     title: `${nameOf(of)} has been waiting for cancelled callees for ${formatDuration(survey.now - since, 2)}`,
     impact: who + behind,
     cause: `${id} failed or was cancelled, and its callee ${callee} has not ended`,
-    outlook: "The undo steps run and the key is released when the callees have ended",
+    outlook: runsUndo
+      ? "The undo steps run and the key is released when the callees have ended"
+      : "The key is released when the callees have ended. No undo steps run, because the handler is not retried",
     ...hit,
     ...(all.length === 1 && { page }),
     actions: [
       describeAction("Inspect the callee", callee),
       {
-        ...openAction("Stop waiting and run the undo steps", page, "invocations", "abandon-calls", id),
-        caution:
-          "The callees can still have effects after the undo steps, and during the next call to the same key.",
+        ...openAction(
+          runsUndo ? "Stop waiting and run the undo steps" : "Stop waiting",
+          page,
+          "invocations",
+          "abandon-calls",
+          id,
+        ),
+        caution: `The callees can still have effects ${runsUndo ? "after the undo steps, and " : ""}during the next call to the same key.`,
       },
     ],
   };

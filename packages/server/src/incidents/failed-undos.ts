@@ -113,11 +113,11 @@ function findingOf(identity: string, undos: HandlerUndos, before: Finding | unde
     service,
     handler,
     since: before?.since ?? listed[0]?.at ?? lastAt,
-    title: `An undo step of ${nameOf(undos)} failed permanently`,
+    title: `An undo step or cleanup of ${nameOf(undos)} failed permanently`,
     impact: `${counted(calls, "call")} ended with a step that was not undone`,
     cause: short(listed.at(-1)?.cause ?? before?.cause ?? ""),
     outlook:
-      "The undo step is not retried. For each call, check whether the step is still in effect. If it is, reverse it manually. Then acknowledge this incident",
+      "The undo step or cleanup is not retried. For each call, check whether the step is still in effect. If it is, reverse it manually. Then acknowledge this incident",
     calls,
     invocations,
     tags: addTags(before?.tags ?? [], tagsOf(listed, failures)),

@@ -85,6 +85,6 @@ for (const ending of ["succeeds", "is killed"]) {
     );
     isDown = ending === "is killed";
     const later = (await harness.after(10)).open.map(({ title }) => title);
-    assert.deepEqual(later, isDown ? ["An undo step of bookings/book failed permanently"] : []);
+    assert.deepEqual(later, isDown ? ["An undo step or cleanup of bookings/book failed permanently"] : []);
   });
 }
