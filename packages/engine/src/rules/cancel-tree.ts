@@ -107,6 +107,8 @@ type Cause = { readonly by: string; readonly reason: CancelReason };
  * never include the calls of the handler's cleanup.
  */
 function cancel(fold: Fold, row: Invocation, { by, reason }: Cause, isRoot: boolean): Task[] {
+  // The handler has already failed and cancelled its calls, so a deadline would only hide the cause.
+  if (reason === "timeout" && row.extras?.ending !== undefined) return [];
   if (reason !== "request" && row.cancelledInAttempt === 0) setExtras(row, { cancelReason: reason });
   if (isUnreached(row)) {
     // A restart can have callees before its first attempt.

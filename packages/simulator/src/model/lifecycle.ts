@@ -407,6 +407,7 @@ export function cancelOnly(
   { by, reason }: { readonly by: string; readonly reason: CancelReason },
   isRoot: boolean,
 ): Task[] {
+  if (reason === "timeout" && invocation.ending !== undefined) return [];
   invocation.cancelReason ??= reason;
   if (invocation.attempt === (invocation.unreachedAttempts ?? 0)) {
     const awaited = cancelsOf(invocation);
