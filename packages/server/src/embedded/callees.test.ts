@@ -186,7 +186,8 @@ for (const cancellation of ["once", "strict"])
 for (const cancellation of ["once", "strict"])
   test(`a deadline that passes while a failed ${cancellation} handler waits is not the cause`, async (t) => {
     const body = ({ roll }) => Promise.all([roll("stubborn"), roll("bad")]);
-    const { again, log } = await prepare(t, body, { cancellation, timeout: "3s" });
+    const { engine, id, again, log } = await prepare(t, body, { cancellation, timeout: "3s" });
+    assert.equal(hasTimedOut(rowOf(engine, id)), false);
     assert.deepEqual([await again(), log], [["stubborn", "bad"], ["switch bad"]]);
   });
 
@@ -200,13 +201,13 @@ for (const source of ["a callee", "the handler"])
         if (world.isBroken) throw new TerminalError("bug");
         return await slow;
       } finally {
-        await ctx.cleanup((c) => note(c, "release"));
+        await ctx.cleanup((c) => note(c, "reset status"));
       }
     };
     const { again, log } = await prepare(t, body, { cancellation: "strict" });
     await assert.rejects(again(), { code: "restart-unsafe" });
     assert.equal(await again({ fromCommand: "all-failed" }), "slow");
-    assert.deepEqual(log.slice(-2), ["switch slow", "release"]);
+    assert.deepEqual(log.slice(-2), ["switch slow", "reset status"]);
   });
 
 test("a caller learns that its callee was cancelled before it started", async () => {

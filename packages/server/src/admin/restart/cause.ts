@@ -160,6 +160,7 @@ function lastFailures(
 /** Returns true if a command is only a report (see `REPORT_WORDS`), or cancels work that the handler started. */
 function onlyTells({ command }: Step): boolean {
   if (command.type === MessageType.SendSignal) return command.index === CANCEL_SIGNAL;
+  if (command.isCleanup === true) return false;
   let names: readonly string[] = [];
   if (command.type === MessageType.Run) names = [command.name ?? ""];
   else if (command.type === MessageType.EmitEvent) names = [command.event];
