@@ -4,7 +4,7 @@
  */
 import type { BatchRule } from "@holdfast/protocol";
 
-import type { CancelKey, Origin } from "./cancel-key.ts";
+import type { CancelClock, CancelKey, Origin } from "./cancel-key.ts";
 import type { Target } from "./rows.ts";
 
 /** Identifies a topic. `key` is "" if the event has none. */
@@ -71,6 +71,8 @@ export type Start = {
   readonly target: Target;
   readonly batch?: BatchRule;
   readonly predecessor?: Predecessor;
+  /** The clock of the sending handler's partition. */
+  readonly clock?: CancelClock;
 };
 
 /** An accepted event whose subscribers have not all been started. */
@@ -109,6 +111,10 @@ export type EventLogRow = {
   isBusy?: boolean;
   /** The number of unfinished sweeps (see `rules/cancel-on.ts`). Absent until an invocation has a cancel key. */
   cancelSweeps?: number;
+  /** Absent until there are several partitions and a `cancelOn` event. */
+  cancelClock?: CancelClock;
+  /** The partitions that have not been sent the current `cancelClock`. */
+  clockUnsentTo?: readonly number[];
 };
 
 type EventFields = { readonly event: Omit<NewEvent, "value">; readonly bytes: Uint8Array };
@@ -119,4 +125,5 @@ export type EmitMessage = EventFields & { readonly kind: "emit"; readonly starts
 export type EventMessage =
   | EmitMessage
   | (EventFields & { readonly kind: "event"; readonly position: number })
+  | { readonly kind: "cancel-clock"; readonly clock: CancelClock }
   | { readonly kind: "event-pressure"; readonly isBusy: boolean };

@@ -5,11 +5,12 @@
 import { MessageType, type Command } from "@holdfast/protocol";
 
 import type { CancelKey, Cutoff } from "../cancel-key.ts";
-import type { EventRow, Predecessor } from "../event-rows.ts";
+import type { Predecessor } from "../event-rows.ts";
 import { isEighthEdition } from "../limits.ts";
 import type { Invocation, InvocationExtras, Target } from "../rows.ts";
 import { topicKey } from "../tables/event-tables.ts";
 import type { Tables } from "../tables/tables.ts";
+import { clockCovers } from "./cancel-clock.ts";
 import { eventAt } from "./event-topics.ts";
 
 /** Returns the `cancelOn` option in the newest revision of a handler. */
@@ -52,12 +53,9 @@ export function predecessorOf(
 }
 
 /** Returns the cutoff of a call that this partition accepts now. */
-export function currentCutoff({ events, partitions, meta }: Tables): Cutoff {
-  const after = events.log.position;
-  const { placement, isCoordinator } = partitions;
-  return placement === undefined || isCoordinator
-    ? { after }
-    : { after, origin: [placement.partition, meta.nextTimerSeq] };
+export function currentCutoff({ events }: Tables): Cutoff {
+  const { position: after, cancelClock: clock } = events.log;
+  return { after, ...(clock && { clock }) };
 }
 
 /** Adds the cancel key to the extras of a handler's call or send. */
@@ -88,20 +86,16 @@ export function cancellingEvent(
   { scope }: Target,
   { key, events, appliedUpTo = 0 }: CancelKey,
 ): { readonly name: string; readonly id: string } | undefined {
-  for (const { name, after, origin } of events) {
+  for (const { name, after, clock = {} } of events) {
     const topic = tables.events.topics.get(topicKey({ name, key, scope }));
     if (topic === undefined) continue;
     for (let offset = topic.next - 1; offset >= topic.first; offset--) {
       const event = eventAt(tables, topic, offset);
       if (event.position <= Math.max(after, appliedUpTo)) break;
-      if (!wasSentBefore(event, origin)) return { name, id: event.id };
+      if (!clockCovers(clock, event)) return { name, id: event.id };
     }
   }
   return undefined;
-}
-
-function wasSentBefore({ origin }: EventRow, call: Cutoff["origin"]): boolean {
-  return origin !== undefined && origin[0] === call?.[0] && origin[1] < call[1];
 }
 
 /** Returns true if an unfinished sweep will cancel the invocation. */

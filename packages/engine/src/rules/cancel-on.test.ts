@@ -127,6 +127,37 @@ for (const isEventFirst of [true, false])
     );
   });
 
+for (const path of [
+  [1, 2],
+  [1, 2, 0],
+  [1, 2, 3],
+  [0, 1, 2],
+])
+  it(`spares work that follows the event through the partitions ${path.join(", ")}`, () => {
+    const all = new Partitions(4, KEYED_SERVICES);
+    const last = all.at(path.at(-1));
+    const earlier = sendKeyed(last, "sync/page", { group: "a" });
+    let from = sendKeyed(all.at(path[0]), "sync/other");
+    emitKeyed(all.at(path[0]), "stop", "a", { from });
+    for (const [index, to] of path.slice(1).entries()) {
+      from = sendKeyed(all.at(path[index]), `org/${all.keyIn(to)}/work`, { from });
+      all.deliver(path[index], to);
+    }
+    const later = [
+      sendKeyed(last, "sync/page", { from, group: "a" }),
+      ...emitKeyed(last, "page", "a", { from }),
+    ];
+    if (path.at(-1) !== 0) all.deliver(path.at(-1), 0);
+    const states = () => {
+      all.settle();
+      return [earlier, ...later].map((id) => stateOf(all.row(id)));
+    };
+    assert.deepEqual(states(), ["cancelled", "running", "running"]);
+    emitKeyed(last, "stop", "a", { from });
+    assert.deepEqual(states(), ["cancelled", "cancelled", "cancelled"]);
+    all.recover();
+  });
+
 it("applies neither cancelOn nor replacement on acceptance in the seventh edition", () => {
   const { w, states } = prepare({ edition: 7 });
   const ids = [1, 2].map((delayMs) => sendKeyed(w, "org/a/work", { delayMs, singleton: "replace" }));

@@ -9,7 +9,7 @@ import type { CancelKey } from "../cancel-key.ts";
 import type { BatchedEvent, PendingEventRow, Start, TopicName } from "../event-rows.ts";
 import { BATCH_BYTES_MAX } from "../limits.ts";
 import { batchKey, pendingEventKey } from "../tables/event-tables.ts";
-import { cancelKeyOf, cancellingEvent, cancelOnOf, currentCutoff } from "./cancel-keys.ts";
+import { cancelKeyOf, cancellingEvent, cancelOnOf } from "./cancel-keys.ts";
 import { handlersCancelledBy } from "./event-topics.ts";
 import type { Fold } from "./fold.ts";
 import { forwardSubmission } from "./remote-starts.ts";
@@ -58,7 +58,7 @@ function runStarts(fold: Fold): void {
 
 function cancelKeyOfStart(
   { tables }: Fold,
-  { target, predecessor }: Start,
+  { target, predecessor, clock }: Start,
   event: BatchedEvent,
 ): CancelKey | undefined {
   if (cancelOnOf(tables, target) === undefined) return undefined;
@@ -67,7 +67,13 @@ function cancelKeyOfStart(
     ...predecessor,
     events: predecessor.events.filter(({ name }) => name !== event.name),
   };
-  return cancelKeyOf(tables, target, event.key, { after: event.position }, inherited);
+  return cancelKeyOf(
+    tables,
+    target,
+    event.key,
+    { after: event.position, ...(clock && { clock }) },
+    inherited,
+  );
 }
 
 /** Removes the events that a `cancelOn` event cancels from the batches that have not started. */
@@ -123,7 +129,8 @@ export function startBatch(fold: Fold, key: string): void {
     batch,
     batch.events,
     true,
-    cancelKeyOf(fold.tables, batch.target, common, currentCutoff(fold.tables)),
+    // The clock is omitted, because it can cover an event that was sent after those of the batch.
+    cancelKeyOf(fold.tables, batch.target, common, { after: fold.tables.events.log.position }),
   );
 }
 

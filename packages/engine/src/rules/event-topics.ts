@@ -2,10 +2,12 @@
 import { must } from "../assert.ts";
 import type { EventRow, NewEvent, TopicRow } from "../event-rows.ts";
 import { defaultFoldSettings, isEighthEdition } from "../limits.ts";
+import { COORDINATOR } from "../placement.ts";
 import { cancelListOf } from "../tables/cancel-lists.ts";
 import { eventIdKey, eventKey, POSITIONS_PER_MS, splitTopicKey, topicKey } from "../tables/event-tables.ts";
 import type { Subscriber } from "../tables/subscribers.ts";
 import type { Tables } from "../tables/tables.ts";
+import { advanceCancelClock } from "./cancel-clock.ts";
 import type { Fold } from "./fold.ts";
 import { setTimer, timeAfter } from "./timers.ts";
 
@@ -38,7 +40,11 @@ export function storeEvent(fold: Fold, event: NewEvent, given?: number): EventRo
   const log = tables.events.editLog();
   const position = given ?? Math.max(log.position + 1, fold.at * POSITIONS_PER_MS);
   log.position = position;
-  if (tables.partitions.placement !== undefined) log.sharedAfter ??= position - 1;
+  if (tables.partitions.placement !== undefined) {
+    log.sharedAfter ??= position - 1;
+    if (handlersCancelledBy(tables, event.name) !== undefined)
+      advanceCancelClock(tables, { [COORDINATOR]: position });
+  }
   const key = topicKey(event);
   const topic = editTopic(tables, key);
   const row = { position, id: event.id ?? `evt_${position.toString(36)}`, value: event.value };

@@ -34,13 +34,13 @@ export function predecessorOf(
   return { key: cancelKey.key, events: cancelKey.events, hasReceivedCancel, ...(scope && { scope }) };
 }
 
-/** `startedBy` is the event that starts the invocation, if any. */
+/** `startedBy` describes the event or the batch that starts the invocation, if any. */
 export function cancelKeyFor(
   state: ModelState,
   target: Target,
   group: string | undefined,
   predecessor?: Predecessor,
-  startedBy?: ModelEvent,
+  startedBy?: Partial<ModelEvent> & { readonly clock?: Cutoff["clock"] },
 ): CancelKey | undefined {
   const names = cancelOnOf(state, target);
   const sharedCutoff = (name: string) =>
@@ -51,11 +51,8 @@ export function cancelKeyFor(
   if (key === undefined || names.length === 0) return undefined;
   const isSuccessor =
     predecessor?.hasReceivedCancel === false && predecessor.key === key && predecessor.scope === target.scope;
-  const partition = state.placement?.partition ?? 0;
-  const now: Cutoff = {
-    after: state.eventPosition,
-    ...(partition > 0 && { origin: [partition, state.timersSet + 1] }),
-  };
+  const clock = startedBy === undefined ? state.cancelClock : startedBy.clock;
+  const now: Cutoff = { after: state.eventPosition, ...(clock && { clock }) };
   return {
     key,
     events: names.map((name) => (isSuccessor ? sharedCutoff(name) : undefined) ?? { name, ...now }),
@@ -90,8 +87,16 @@ export function hasCancelEvent(
 }
 
 function follows(
-  { position, origin: [partition, sequence] = [-1, 0] }: ModelEvent,
-  { after, origin }: Cutoff,
+  { position, origin: [partition, sequence] = [0, position] }: ModelEvent,
+  { after, clock = {} }: Cutoff,
 ): boolean {
-  return position > after && (origin?.[0] !== partition || sequence >= origin[1]);
+  return position > Math.max(after, clock[0] ?? 0) && sequence > (clock[partition] ?? 0);
+}
+
+export function advanceClock(state: ModelState, clock: NonNullable<Cutoff["clock"]>): void {
+  for (const [partition, value] of Object.entries(clock)) {
+    if (value <= (state.cancelClock?.[Number(partition)] ?? 0)) continue;
+    state.cancelClock = { ...state.cancelClock, [partition]: value };
+    state.clockSentTo = [];
+  }
 }

@@ -32,7 +32,7 @@ import {
 } from "@holdfast/protocol";
 
 import { closesCircle } from "./calls.ts";
-import { cancelKeyFor, hasCancelEvent, isCancelEvent, predecessorOf } from "./cancel-keys.ts";
+import { advanceClock, cancelKeyFor, hasCancelEvent, isCancelEvent, predecessorOf } from "./cancel-keys.ts";
 import { applyCancelEvent } from "./cancel-on.ts";
 import { entryOf } from "./journal.ts";
 import { answer } from "./lifecycle.ts";
@@ -79,6 +79,7 @@ export function emit(state: ModelState, sent: NewEvent, recipients: readonly Rec
     const { value: bytes, ...fields } = sent;
     const origin = isCancelEvent(state, name) ? ([partition, state.takeNumber()] as const) : undefined;
     send(state, 0, { kind: "emit", event: { ...fields, origin }, starts: subscribers, bytes });
+    if (origin !== undefined) advanceClock(state, { [partition]: origin[1] });
     return { id, existed: false };
   }
   const event = accept(state, sent, subscribers);
@@ -117,8 +118,8 @@ function accept(state: ModelState, sent: NewEvent, subscribers: readonly Subscri
 function publish(state: ModelState, event: ModelEvent, subscribers: readonly Subscriber[]): void {
   applyCancelEvent(state, event);
   for (const subscriber of subscribers) {
-    const { target, batch, predecessor } = subscriber;
-    const cancelKey = cancelKeyFor(state, target, undefined, predecessor, event);
+    const { target, batch, predecessor, clock } = subscriber;
+    const cancelKey = cancelKeyFor(state, target, undefined, predecessor, { ...event, clock });
     if (batch === undefined) start(state, { ...subscriber, events: [event] }, false, cancelKey);
     else if (!hasCancelEvent(state, { target, cancelKey })) collect(state, subscriber, batch, event);
   }
@@ -153,7 +154,13 @@ function resolve(
     (holder) => sender !== undefined && closesCircle(state, sender.invocation, holder),
   );
   return [
-    { id, target, ...(batch && { batch }), ...(sender?.predecessor && { predecessor: sender.predecessor }) },
+    {
+      id,
+      target,
+      ...(batch && { batch }),
+      ...(sender?.predecessor && { predecessor: sender.predecessor }),
+      ...(sender && state.cancelClock && { clock: state.cancelClock }),
+    },
   ];
 }
 
@@ -166,6 +173,7 @@ function store(
   useTopic(state, topic);
   const position = assigned ?? Math.max(state.eventPosition + 1, state.now * POSITIONS_PER_MS);
   state.eventPosition = position;
+  if (state.placement !== undefined && isCancelEvent(state, name)) advanceClock(state, { 0: position });
   const identity = { id: id ?? `evt_${position.toString(36)}`, hasOwnId: id !== undefined };
   const event = { topic, name, key, scope, position, ...identity, origin, value };
   state.events.push(event);
@@ -206,7 +214,12 @@ export function startBatch(state: ModelState, name: string): void {
   state.clearTimers(({ id }) => id === name);
   if (batch === undefined) return;
   const [key, ...others] = new Set(batch.events.map((event) => event.key));
-  start(state, batch, true, cancelKeyFor(state, batch.target, others.length === 0 ? key : undefined));
+  start(
+    state,
+    batch,
+    true,
+    cancelKeyFor(state, batch.target, others.length === 0 ? key : undefined, undefined, {}),
+  );
 }
 
 /** Starts a subscriber, unless it is a workflow that already has a run. */

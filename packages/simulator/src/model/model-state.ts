@@ -308,6 +308,9 @@ export class ModelState {
   events: ModelEvent[] = [];
   eventWaits: ModelEventWait[] = [];
   eventPosition = 0;
+  cancelClock: Readonly<Record<number, number>> | undefined;
+  /** The partitions that have been sent the current `cancelClock`. */
+  clockSentTo: number[] = [];
   readonly batches = new Map<string, ModelBatch>();
   /** The effects of the current record. */
   effects: ModelEffect[] = [];

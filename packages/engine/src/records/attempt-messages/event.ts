@@ -8,6 +8,7 @@ import {
 
 import type { Recipient, TopicName } from "../../event-rows.ts";
 import { COORDINATOR } from "../../placement.ts";
+import { advanceCancelClock } from "../../rules/cancel-clock.ts";
 import { predecessorOf } from "../../rules/cancel-keys.ts";
 import { handlersCancelledBy } from "../../rules/event-topics.ts";
 import { requestEvent } from "../../rules/event-waits.ts";
@@ -33,8 +34,12 @@ export function emitEventCommand(
   const { tables } = context.fold;
   const { placement, isCoordinator } = tables.partitions;
   const predecessor = predecessorOf(context.row, command);
-  const starts =
-    predecessor === undefined ? plan.starts : plan.starts.map((start) => ({ ...start, predecessor }));
+  const clock = tables.events.log.cancelClock;
+  const starts = plan.starts.map((start) => ({
+    ...start,
+    ...(predecessor && { predecessor }),
+    ...(clock && { clock }),
+  }));
   if (placement === undefined || isCoordinator) acceptEvent(context.fold, event, starts);
   else {
     const { value: bytes, ...fields } = event;
@@ -42,6 +47,7 @@ export function emitEventCommand(
       origin: [placement.partition, tables.takeNumber()] as const,
     };
     sendMessage(context.fold, COORDINATOR, { kind: "emit", event: { ...fields, ...ordered }, starts, bytes });
+    if (ordered !== undefined) advanceCancelClock(tables, Object.fromEntries([ordered.origin]));
   }
   return undefined;
 }

@@ -1,0 +1,29 @@
+/** Maintains a partition's `CancelClock`. A changed clock precedes the next message on each link, so no consequence of an event overtakes it. */
+import type { CancelClock } from "../cancel-key.ts";
+import type { EventRow } from "../event-rows.ts";
+import { COORDINATOR } from "../placement.ts";
+import type { Tables } from "../tables/tables.ts";
+
+export function advanceCancelClock({ events, partitions }: Tables, to: CancelClock): void {
+  const newer = Object.entries(to).filter(
+    ([partition, value]) => value > (events.log.cancelClock?.[Number(partition)] ?? 0),
+  );
+  if (newer.length === 0) return;
+  const log = events.editLog();
+  log.cancelClock = { ...log.cancelClock, ...Object.fromEntries(newer) };
+  log.clockUnsentTo = partitions.others;
+}
+
+/** Returns the clock if it has changed since it was last taken for this partition. */
+export function takeUnsentClock({ events }: Tables, to: number): CancelClock | undefined {
+  const { cancelClock, clockUnsentTo } = events.log;
+  if (clockUnsentTo?.includes(to) !== true) return undefined;
+  events.editLog().clockUnsentTo = clockUnsentTo.filter((each) => each !== to);
+  return cancelClock;
+}
+
+export function clockCovers(clock: CancelClock, { position, origin }: EventRow): boolean {
+  return (
+    position <= (clock[COORDINATOR] ?? 0) || (origin !== undefined && origin[1] <= (clock[origin[0]] ?? 0))
+  );
+}
