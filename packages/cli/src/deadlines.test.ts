@@ -165,6 +165,35 @@ test("a failure handler never starts on an SDK that would pass it the bare input
   await until(() => seen[0]?.input === 7);
 });
 
+for (const judges of [true, undefined])
+  test(`a strict invocation is incompatible with an older SDK ${judges ? "with" : "without"} replay checks`, async (t) => {
+    const {
+      server: { engine },
+      client,
+      deploy,
+    } = await setUp(t);
+    const { invocations } = client.admin;
+    const wait = (ctx) => ctx.sleep("1d");
+    const app = service("app", { strict: handler({ cancellation: "strict" }, wait), once: wait });
+    await deploy([app]);
+    const ids = [(await client.send(app.strict)).invocationId, (await client.send(app.once)).invocationId];
+    const rows = () => ids.map((each) => engine.tables.invocations.get(each));
+    await until(() => rows().every(({ status }) => status === "suspended"));
+    const { id, url, manifest } = engine.tables.deployments.get(rows()[0].deployment);
+    const older = { ...manifest, takesFailures: undefined, judges };
+    const options = { metadata: {}, headers: {}, force: true, breaking: false, dryRun: false };
+    await engine.propose({ kind: "register-deployment", id, url, manifest: older, ...options });
+    const report = await client.admin.deployments.check({ deployment: id });
+    assert.deepEqual([report.incompatible, report.compatible], [1, judges ? 1 : 0]);
+
+    for (const each of ids) await invocations.cancel(each);
+    await until(() => rows()[0].status === "paused" && rows()[1].status === "completed");
+    assert.match((await invocations.get(ids[0])).lastFailure.message, /strict cancellation/);
+    await deploy([app]);
+    await invocations.resume(ids[0], { deployment: "latest" });
+    await assert.rejects(client.invocation(ids[0]).attach(), { code: "cancelled" });
+  });
+
 test("an endpoint rejects discovery by a server that would ignore its options", async (t) => {
   const warn = t.mock.method(console, "warn", () => {});
   const services = [service("app", { timeout: "1h" }, { go: () => 1 })];

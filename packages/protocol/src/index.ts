@@ -398,6 +398,7 @@ export {
   type TrialSubject,
   type Verdict,
 } from "./verdict.ts";
+export { losesStrictness, STRICT_UNSUPPORTED } from "./strict-support.ts";
 export {
   declaredScheduleName,
   OVERLAPS,

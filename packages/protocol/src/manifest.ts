@@ -176,7 +176,7 @@ export type EndpointManifest = {
   readonly keepsKeys?: true;
   /** The SDK supports `passedEntries` and `givenEntries` in Start. */
   readonly takesPassed?: true;
-  /** The SDK reads `FAILURE_HEADER`, so its handlers can be failure handlers. */
+  /** The SDK reads `FAILURE_HEADER`, so its handlers can be failure handlers. It also supports strict cancellation. */
   readonly takesFailures?: true;
   /** The endpoint has interceptors, which need `trace` in Start. */
   readonly needsTrace?: true;

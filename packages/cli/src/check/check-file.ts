@@ -3,7 +3,9 @@ import {
   CheckTally,
   conclude,
   isReplacedSchedule,
+  losesStrictness,
   needsBaseline,
+  STRICT_UNSUPPORTED,
   verdictOfManifest,
   type CheckReport,
   type JournalLine,
@@ -11,7 +13,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { Environment } from "../environment.ts";
-import type { Deferred, JournalSource } from "./journals.ts";
+import { framesOf, type Deferred, type JournalSource } from "./journals.ts";
 import { JudgeProcess } from "./judge-process.ts";
 
 /**
@@ -80,7 +82,9 @@ export class FileCheck {
     const manifest = await this.#process.manifest;
     const services = new Set(manifest.services.map(({ name }) => name));
     for await (const line of lines) {
-      const verdict = verdictOfManifest(manifest, line);
+      const verdict = losesStrictness(manifest, () => framesOf(line))
+        ? STRICT_UNSUPPORTED
+        : verdictOfManifest(manifest, line);
       if (!services.has(line.service)) this.#tally.addOther(line);
       else if (isReplacedSchedule(manifest, line)) continue;
       else if (verdict === undefined) this.#judge(line);

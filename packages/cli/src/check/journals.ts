@@ -13,6 +13,7 @@ import {
   FrameDecoder,
   FrameWriter,
   type InvocationFilter,
+  type Frame,
   type JournalLine,
   type JournalsOptions,
   type Message,
@@ -129,9 +130,13 @@ async function* readExport(path: string): AsyncGenerator<JournalLine, void, void
 }
 
 /** Returns the Start message followed by the journal. */
-export function messagesOf({ frames }: JournalLine): Message[] {
+export function framesOf({ frames }: JournalLine): readonly Frame[] {
   const bytes = new Uint8Array(Buffer.from(frames, "base64"));
-  return new FrameDecoder(ANY_SIZE).push(bytes).map(({ type, body }) => decodeMessage(type, body));
+  return new FrameDecoder(ANY_SIZE).push(bytes);
+}
+
+export function messagesOf(line: JournalLine): Message[] {
+  return framesOf(line).map(({ type, body }) => decodeMessage(type, body));
 }
 
 export function exportLine(

@@ -10,7 +10,7 @@ import {
   type StartAttemptEffect,
   type Tables,
 } from "@holdfast/engine";
-import { MessageType } from "@holdfast/protocol";
+import { losesStrictness, MessageType } from "@holdfast/protocol";
 
 import type { EngineClock } from "../partition/engine-clock.ts";
 import { AttemptTraces } from "../tracing/attempt-traces.ts";
@@ -66,14 +66,17 @@ export class SessionOpener {
       return unsendableSession(listener, "protocol-violation", reason);
     }
     const open = (journal: readonly JournalEntry[], sent = journal): Session => {
+      const manifest = tables.deployments.get(start.deployment)?.manifest;
+      if (manifest !== undefined && losesStrictness(manifest, () => journal)) {
+        const reason = `The SDK of ${start.deployment} does not support strict cancellation. Resume the invocation on a deployment with a current Holdfast SDK`;
+        return unsendableSession(listener, "protocol-violation", reason);
+      }
       const input = journal[0];
       if (input !== undefined) tellOfSchemas(tables, start, input);
-      if (attempt.attempt > 1 && tables.deployments.get(start.deployment)?.manifest.takesPassed === true)
-        tellOfPassed(start, row, journal);
+      if (attempt.attempt > 1 && manifest?.takesPassed === true) tellOfPassed(start, row, journal);
       const span = tracer?.attempt(row, input);
       attempt.span = span;
-      if (tables.deployments.get(start.deployment)?.manifest.needsTrace === true)
-        start.trace = this.#attemptTraces.of(row, input, span);
+      if (manifest?.needsTrace === true) start.trace = this.#attemptTraces.of(row, input, span);
       return wire.open(start, sent, listener, {
         version: row.restateVersion,
         trace: () => span?.headers() ?? this.#traces.of(row, input),

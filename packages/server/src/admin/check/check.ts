@@ -7,6 +7,8 @@ import {
   isReplacedSchedule,
   needsBaseline,
   OPEN_STATUSES,
+  losesStrictness,
+  STRICT_UNSUPPORTED,
   verdictOfManifest,
   type Baseline,
   type CheckReport,
@@ -131,6 +133,7 @@ class Check {
       this.tally.add(trial.subject, trial.invocation, verdict);
       onVerdict?.(verdict);
     };
+    if (losesStrictness(this.#code.manifest, () => trial.input().journal)) return count(STRICT_UNSUPPORTED);
     if (known !== undefined) return count(known);
     const input = trial.input();
     const bytes = bytesOf(input);
