@@ -53,7 +53,13 @@ function company(harness: () => WatchHarness, charged: string[], gateway: { isDo
   const approval = workflow("approval", { promises: { [AWKWARD]: z.boolean() } }, (ctx) =>
     ctx.promise(AWKWARD),
   );
+  const rollouts = service("rollouts", {
+    region: (ctx) => ctx.sleep("1d").catch(() => ctx.sleep("1d")),
+    all: (ctx) =>
+      Promise.all([ctx.call(rollouts.region), ctx.sleep("1s").then(fail(new TerminalError(AWKWARD)))]),
+  });
   return {
+    rollouts,
     billing: service("billing", { charge }),
     push: service("push", { notify: fail(new TerminalError(AWKWARD)) }),
     shipping: service(
@@ -121,6 +127,7 @@ async function badMorning(t: TestContext, charged: string[], gateway: { isDown: 
   });
   for (let n = 0; n < 5; n++) engine.meters.rejected.note(invalid);
   await client.send(all.bookings.stuck);
+  await client.send(all.rollouts.all);
   await client.send(all.search.index, DAY);
   await client.send(all.shipping.ship, true);
   const { invocationId: held } = await client.send(all.shipping.ship, false);
