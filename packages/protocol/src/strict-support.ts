@@ -10,7 +10,7 @@ export const STRICT_UNSUPPORTED: Objection = {
   kind: "stops",
   cause: "sdk",
   reason: "the invocation uses strict cancellation, and the SDK of the new code is too old to support it",
-  edit: "Upgrade the SDK that the new code uses",
+  edit: "Upgrade the SDK that the new code uses, and register the deployment again",
 };
 
 /** Reads the journal only for an older SDK. */

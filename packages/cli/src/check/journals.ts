@@ -129,12 +129,12 @@ async function* readExport(path: string): AsyncGenerator<JournalLine, void, void
   throw invalid("is incomplete");
 }
 
-/** Returns the Start message followed by the journal. */
 export function framesOf({ frames }: JournalLine): readonly Frame[] {
   const bytes = new Uint8Array(Buffer.from(frames, "base64"));
   return new FrameDecoder(ANY_SIZE).push(bytes);
 }
 
+/** Returns the Start message followed by the journal. */
 export function messagesOf(line: JournalLine): Message[] {
   return framesOf(line).map(({ type, body }) => decodeMessage(type, body));
 }

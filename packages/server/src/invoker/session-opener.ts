@@ -68,7 +68,7 @@ export class SessionOpener {
     const open = (journal: readonly JournalEntry[], sent = journal): Session => {
       const manifest = tables.deployments.get(start.deployment)?.manifest;
       if (manifest !== undefined && losesStrictness(manifest, () => journal)) {
-        const reason = `The SDK of ${start.deployment} does not support strict cancellation. Resume the invocation on a deployment with a current Holdfast SDK`;
+        const reason = `${start.deployment} was registered with an SDK that does not support strict cancellation. If you have upgraded its SDK since then, register it again. Then resume the invocation on a deployment with a current SDK`;
         return unsendableSession(listener, "protocol-violation", reason);
       }
       const input = journal[0];
