@@ -64,6 +64,7 @@ tests:
       - { series: 'holdfast_event_loop_delay_seconds_bucket{instance="a",le="0.25"}', values: "0+100x60" }
       - { series: 'holdfast_event_loop_delay_seconds_bucket{instance="a",le="+Inf"}', values: "0+100x60" }
       - { series: 'holdfast_problems{instance="a",code="certificate-ends"}', values: "1x60" }
+      - { series: 'holdfast_problems{instance="b",code="webhook-deliveries-rejected"}', values: "1x60" }
       - { series: 'holdfast_cluster_servers{instance="a"}', values: "3x20 1x40" }
     promql_expr_test:
       - expr: sum by (alertname, instance) (ALERTS{alertstate="firing", severity="ticket"})
@@ -72,6 +73,7 @@ tests:
           - { labels: '{alertname="HoldfastDiskFillsUp", instance="low"}', value: 1 }
           - { labels: '{alertname="HoldfastDiskFillsUp", instance="shrinks"}', value: 1 }
           - { labels: '{alertname="HoldfastCheckpointLate", instance="a"}', value: 1 }
+          - { labels: '{alertname="HoldfastWebhookRejectsDeliveries", instance="b"}', value: 1 }
           - { labels: '{alertname="HoldfastQueueStuck", instance="a"}', value: 1 }
           - { labels: '{alertname="HoldfastDiskSlow", instance="a"}', value: 1 }
           - { labels: '{alertname="HoldfastThreadBusy", instance="a"}', value: 1 }

@@ -175,6 +175,15 @@ groups:
           summary: "{{ $labels.instance }} is not reading a Kafka topic"
           action: "Run `holdfast subscriptions list` to find the cause. The records remain in Kafka until its retention deletes them."
 
+      # A ticket, because anyone can send forged requests.
+      - alert: HoldfastWebhookRejectsDeliveries
+        expr: holdfast_problems{code="webhook-deliveries-rejected"} > 0
+        for: 2m
+        labels: { severity: ticket }
+        annotations:
+          summary: "A webhook on {{ $labels.instance }} is rejecting all deliveries"
+          action: "Run `holdfast health` to find the handler and the error. Fix it, and then ask the provider to redeliver."
+
       # These two alerts apply only to servers that share a log.
       - alert: HoldfastNobodyLeads
         expr: sum by (job, partition) (holdfast_cluster_leading) == 0
@@ -203,7 +212,7 @@ groups:
 
       # A limit, budget, certificate or disk that will soon affect callers, or a clock that was set back.
       - alert: HoldfastProblem
-        expr: holdfast_problems{code!~"degraded|failed|deployment-unavailable|outbox-unreachable|subscription-failing|version-unserved"} > 0
+        expr: holdfast_problems{code!~"degraded|failed|deployment-unavailable|outbox-unreachable|subscription-failing|version-unserved|webhook-deliveries-rejected"} > 0
         for: 10m
         labels: { severity: ticket }
         annotations:

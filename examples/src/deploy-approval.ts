@@ -17,6 +17,7 @@ export const deploy = workflow(
   "deploy",
   {
     cancellation: "strict",
+    undoIfUnknown: true,
     input: Deployment,
     promises: { approval: z.object({ ok: z.boolean() }) },
     key: (d) => `${d.app}@${d.rev}`,

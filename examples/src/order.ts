@@ -24,6 +24,7 @@ const order = workflow(
   "order",
   {
     cancellation: "strict",
+    undoIfUnknown: true,
     input: Order,
     key: (o) => o.id,
     promises: { delivered: z.object({ at: z.coerce.date() }) },

@@ -5,13 +5,15 @@ import { after, test } from "node:test";
 
 import { createTestEngine } from "@holdfast/server/testing";
 
-import { accounts, forms, hooks, parcels } from "./webhooks.ts";
+import { accounts, forms, hooks, parcels, repositories } from "./webhooks.ts";
 
 process.env["STRIPE_WEBHOOK_SECRET"] = "whsec_test";
 process.env["CARRIER_SECRET"] = "carrier";
+process.env["GITLAB_TOKEN"] = "token";
 after(() => {
   delete process.env["STRIPE_WEBHOOK_SECRET"];
   delete process.env["CARRIER_SECRET"];
+  delete process.env["GITLAB_TOKEN"];
 });
 
 const body = JSON.stringify({
@@ -55,6 +57,17 @@ test("the webhooks guide shows this code", () => {
   const unindented = (text: string): string => text.replace(/^ +/gm, "");
   const code = unindented(read("./webhooks.ts") + read("./webhooks.test.ts"));
   const blocks = [...read("../../docs/guides/webhooks.md").matchAll(/```ts\n(.*?)```/gs)];
-  assert.equal(blocks.length, 4);
+  assert.equal(blocks.length, 5);
   for (const [, block] of blocks) assert.ok(code.includes(unindented(block)), block);
+});
+
+test("GitLab's token reaches only the verifier", async () => {
+  await using engine = await createTestEngine({ services: [repositories] });
+  const push = (token: string) =>
+    engine.call(repositories.pushed, undefined, {
+      headers: { "x-gitlab-token": token, "x-gitlab-event": "push" },
+    });
+  const names = await push("token");
+  assert.deepEqual([names.includes("x-gitlab-event"), names.includes("x-gitlab-token")], [true, false]);
+  await assert.rejects(push("guess"), { code: "signature-invalid" });
 });

@@ -1,6 +1,17 @@
-// Receives webhooks from Stripe and from a provider that has its own signature scheme, and accepts a form post.
+// Receives webhooks from Stripe, GitLab and a provider that has its own signature scheme, and accepts a form post.
 
-import { handler, hmacMatches, object, raw, service, verifyStripe, type Verifier } from "@holdfast/sdk";
+import { createHash, timingSafeEqual } from "node:crypto";
+
+import {
+  handler,
+  hmacMatches,
+  object,
+  raw,
+  service,
+  verifier,
+  verifyStripe,
+  type Verifier,
+} from "@holdfast/sdk";
 import { z } from "zod";
 
 export const accounts = object("accounts", {
@@ -48,4 +59,17 @@ const verifyCarrier: Verifier = async ({ body, headers, receivedAt }) => {
 
 export const parcels = service("parcels", {
   scanned: handler({ input: raw, verify: verifyCarrier }, async (_ctx, label) => label.length),
+});
+
+const sha256 = (text: string): Buffer => createHash("sha256").update(text).digest();
+
+const verifyGitLab = verifier({ secretHeaders: ["x-gitlab-token"] }, ({ headers }) => {
+  const token = process.env["GITLAB_TOKEN"];
+  if (!token) throw new Error("GITLAB_TOKEN is not set");
+  const matches = timingSafeEqual(sha256(token), sha256(headers.get("x-gitlab-token") ?? ""));
+  return matches ? { ok: true } : { ok: false, reason: "the token does not match" };
+});
+
+export const repositories = service("repositories", {
+  pushed: handler({ verify: verifyGitLab }, async (ctx) => [...ctx.headers.keys()]),
 });

@@ -6,6 +6,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 
+import { reduceFont } from "./font.mjs";
 import { licensesOf } from "./licenses.mjs";
 
 /**
@@ -84,9 +85,8 @@ export async function bundlePage(
     platform: "browser",
     jsx: "automatic",
     jsxImportSource: "preact",
-    loader: { ".woff2": "dataurl" },
     legalComments: "none",
-    plugins: [dropUnusedProtocol],
+    plugins: [dropUnusedProtocol, reduceFont],
     metafile: true,
     write: false,
     logLevel: "silent",

@@ -69,8 +69,10 @@ export const AREAS: readonly Area[] = [
     paths: [
       `${SERVER}kafka/`,
       `${SERVER}server/kafka.`,
+      `${SERVER}server/kafka-faults.`,
       `${SERVER}server/kafka-handover.`,
       "packages/cli/src/kafka-kills.",
+      "packages/cli/src/kafka-lifecycle.",
       "packages/testkit/src/kafka-broker.",
       "interop/src/typescript/kafka.",
     ],

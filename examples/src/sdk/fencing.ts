@@ -16,7 +16,7 @@ const point = database.prepare(`
 
 export const domains = object(
   "domains",
-  { cancellation: "strict" },
+  { cancellation: "strict", undoIfUnknown: true },
   {
     point: async (ctx, { from, to }: { from: string; to: string }) => {
       const switchOver = async ({ fencingToken }: StepContext) => {

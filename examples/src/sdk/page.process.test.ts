@@ -21,6 +21,7 @@ import { cart, mail, signup } from "./definitions.ts";
 import { copyOnce, openWithConsole } from "./embedded.ts";
 import { baskets, stocks } from "./errors.ts";
 import { accounting, fulfillment, receipts, reminders, tills } from "./events.ts";
+import { quietBuild, readFailingBuild } from "./failing-build.ts";
 import { database, domains, sites } from "./fencing.ts";
 import { bank, certificates, compiler, ledger, mirrors, s3, smtp, stock, warehouse } from "./outside.ts";
 import { checkout } from "./replay.ts";
@@ -508,22 +509,11 @@ function importsOf(code: string): string[] {
   );
 }
 
-test("a reader discards the lines of a build step that failed", async (t) => {
-  await using engine = await open([build, room]);
-  const { promise: hasRead, resolve } = Promise.withResolvers<void>();
-  let executions = 0;
-  replace(t, compiler, {
-    async *run() {
-      yield `execution ${++executions}`;
-      if (executions === 1) await hasRead.then(() => assert.fail("out of memory"));
-    },
-  });
-  const { invocationId } = await engine.send(build, "b1", "abc");
-  const lines = readBuild(engine, "b1", invocationId);
-  for await (const event of engine.stream("build/b1")) if (event.type === "item" && event.execution) break;
-  resolve();
-  await engine.advance("1m");
-  assert.deepEqual(await lines, ["Building abc", "execution 2"]);
+test("a reader keeps the lines of a failed build step only in a stream with keepFailed", async (t) => {
+  await using engine = await open([build, quietBuild, room]);
+  assert.deepEqual(await readFailingBuild(t, engine, quietBuild), ["execution 2"]);
+  const kept = ["Building abc", "execution 1", "[this attempt failed]", "execution 2"];
+  assert.deepEqual(await readFailingBuild(t, engine, build), kept);
 
   replace(t, compiler, {
     async *run() {

@@ -14,10 +14,11 @@ export const payments = service("payments", {
 
 export const orders = service(
   "orders",
-  { cancellation: "strict" },
+  { cancellation: "strict", undoIfUnknown: true },
   {
     place: async (ctx, order: Order) => {
-      const reservation = ctx.uuid(); // created before the step, so that the undo always has the ID
+      // The undo always has this ID. A restart creates a new one, because this step is undone too.
+      const reservation = await ctx.run("create ID", () => crypto.randomUUID(), { undo() {} });
       await ctx.run("reserve", () => stock.reserve(order.item, reservation), {
         undo: () => stock.release(reservation),
       });

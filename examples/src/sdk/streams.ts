@@ -7,7 +7,7 @@ import { compiler } from "./outside.ts";
 
 export const build = workflow("build", async (ctx, revision: string) => {
   const log = `build/${ctx.key}`;
-  ctx.stream(log).write(`Building ${revision}`);
+  ctx.stream(log, { keepFailed: true, retention: "30d" }).write(`Building ${revision}`);
   await ctx.run("compile", async (step) => {
     for await (const line of compiler.run(revision)) step.stream(log).write(line);
   });
@@ -22,6 +22,7 @@ export async function readBuild(
   for await (const event of client.stream<string>(`build/${key}`, { invocationId })) {
     if (event.type === "item") lines.push(event);
     if (event.type === "trimmed") lines.push({ value: "[earlier lines were removed]" });
+    if (event.type === "failed") lines.push({ value: "[this attempt failed]" });
     if (event.type === "withdrawn") lines = lines.filter((line) => line.execution !== event.execution);
   }
   return lines.map((line) => line.value);

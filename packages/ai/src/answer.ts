@@ -23,6 +23,7 @@ import type { Observer, ToolCall } from "./durable.ts";
 import { closeTools } from "./history.ts";
 import { shrink } from "./message-size.ts";
 import type { ModelPart } from "./model-call.ts";
+import { jsonForm } from "./tool-output.ts";
 import type { Item } from "./wire.ts";
 
 /** A character needs at most 6 bytes in an item, which can have 1 MiB. */
@@ -188,7 +189,8 @@ export class Answer implements Observer {
   }
 
   #chunkOf(part: TextStreamPart<ToolSet>): UIMessageChunk | undefined {
-    return toUIMessageChunk(part, { tools: this.#tools, sendSources: true });
+    const chunk = toUIMessageChunk(part, { tools: this.#tools, sendSources: true });
+    return chunk !== undefined && TOOL_CALL.test(chunk.type) ? (jsonForm(chunk) as UIMessageChunk) : chunk;
   }
 
   #writeTool(part: TextStreamPart<ToolSet>): void {

@@ -36,18 +36,48 @@ function watched(value: unknown, owner: object, report: Report): unknown {
   };
 }
 
+/** Loaded through `process`, because an import would tie the package to one runtime. */
+const hooks = (globalThis as Partial<typeof globalThis>).process?.getBuiltinModule?.("node:async_hooks");
+const scopes = hooks === undefined ? undefined : new hooks.AsyncLocalStorage<CallbackScope>();
+
+/** Distinguishes the code of a callback from handler code that runs concurrently. */
+export class CallbackScope {
+  #isRunning = false;
+
+  run(callback: () => unknown): Promise<void> {
+    const call = async (): Promise<void> => {
+      this.#isRunning = true;
+      try {
+        await callback();
+      } finally {
+        this.#isRunning = false;
+      }
+    };
+    return scopes === undefined ? call() : scopes.run(this, call);
+  }
+
+  /** In a runtime without asynchronous contexts, this is true for all code while the callback is running. */
+  get isCurrent(): boolean {
+    return this.#isRunning && (scopes === undefined || scopes.getStore() === this);
+  }
+}
+
 /**
  * Makes each promise and stream of a `streamText` result call `check` after the last callback has returned. The AI SDK resolves
- * the promises before it calls `onEnd`.
+ * the promises before it calls `onEnd`. A promise that `onEnd` reads does not wait, because `onEnd` may be awaiting it.
  */
-export function checkAtEnd(result: { consumeStream(): PromiseLike<void> }, check: () => void): void {
+export function checkAtEnd(
+  result: { consumeStream(): PromiseLike<void> },
+  check: () => void,
+  endScope: CallbackScope,
+): void {
   const prototype = Object.getPrototypeOf(result) as object;
   for (const [name, descriptor] of Object.entries(Object.getOwnPropertyDescriptors(prototype))) {
     if (descriptor.get === undefined) continue;
     const get = (): unknown => {
       const value: unknown = Reflect.get(prototype, name, result);
       if (value instanceof ReadableStream) return value.pipeThrough(new TransformStream({ flush: check }));
-      if (!(value instanceof Promise)) return value;
+      if (!(value instanceof Promise) || endScope.isCurrent) return value;
       return value.then((resolved: unknown) => result.consumeStream().then(() => resolved));
     };
     Object.defineProperty(result, name, { get });

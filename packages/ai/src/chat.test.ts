@@ -157,8 +157,8 @@ for (const options of [{}, { replay: "always" }, { replay: "always", cancellatio
       const reloaded = await harness.tab();
       await reloaded.sendMessage();
       await keeps(harness, reloaded, ["Hi", "[pay output-available]|[refund output-available]|Done."]);
-      await reloaded.sendMessage();
-      assert.match(reloaded.error.message, /Reload the chat/);
+      await tab.sendMessage();
+      assert.match(tab.error.message, /Reload the chat/);
       assert.deepEqual([runs, model.doStreamCalls.length], [["pay", "refund"], 6]);
     });
 
@@ -301,9 +301,10 @@ describe("a chat", () => {
     await using harness = await ChatHarness.open({ model });
     const count = async () => (await Array.fromAsync(harness.engine.list({ handler: "answer" }))).length;
     const stopWhileQueued = async (text: string, token: string, send: (tab: Tab) => Promise<void>) => {
-      const [busy, tab] = [await harness.tab(), await harness.tab()];
+      const busy = await harness.tab();
       const answered = busy.sendMessage({ text });
       await until(() => busy.shown.at(-1) === token);
+      const tab = await harness.tab();
       const before = await count();
       const sent = send(tab);
       await until(async () => (await count()) > before);
@@ -314,7 +315,7 @@ describe("a chat", () => {
       until(async () => (await harness.tab()).shown.join() === expected.join());
     await stopWhileQueued("1", "A", (tab) => tab.sendMessage({ text: "2" }));
     await stores(["1", "A", "2"]);
-    await stopWhileQueued("3", "B", (tab) => tab.sendMessage({ text: "two", messageId: tab.lastMessage.id }));
+    await stopWhileQueued("3", "B", (tab) => tab.sendMessage({ text: "two", messageId: tab.messages[2].id }));
     await stores(["1", "A", "two"]);
     assert.equal(model.doStreamCalls.length, 2);
   });

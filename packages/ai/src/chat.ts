@@ -16,12 +16,13 @@ import { convertToModelMessages, type UIMessage } from "ai";
 import { Answer, write } from "./answer.ts";
 import { append, closeAnswer, HISTORY, OPEN, recoverHistory, UNFINISHED, type Open } from "./chat-state.ts";
 import { DurableCall, type Settings, type StepsOptions } from "./durable.ts";
-import { entriesFor, messagesOf, storedAnswer } from "./history.ts";
+import { entriesFor, messagesOf, storedAnswer, warnOfDifferences } from "./history.ts";
 import { chunksOf } from "./message-chunks.ts";
 import { checkSize, TOO_LARGE } from "./message-size.ts";
 import { libraryError } from "./provider-error.ts";
 import { readPage } from "./read-history.ts";
 import { isUnfinished, retryFrom, retryOf, type Retry, type Unfinished } from "./retry.ts";
+import { checkChatSettings } from "./unsupported.ts";
 import { readSubmission } from "./validate.ts";
 import { streamName, type Latest, type Submission } from "./wire.ts";
 
@@ -131,12 +132,14 @@ async function answer(
     stored = storedAnswer(submission, entries);
     if (stored !== undefined && !isUnfinished(stored.id, entries, unfinished)) return show(stored);
     retry = stored === undefined ? retryOf(submission, entries, unfinished) : retryFrom(stored);
-    if (retry === undefined) append(ctx, entries, entriesFor(submission, entries));
-    else if (retry.isShortened) append(ctx, entries, [retry.message]);
+    if (retry === undefined)
+      append(ctx, entries, entriesFor(submission, entries, unfinished?.version === entries.length));
+    else if (retry.isChanged) append(ctx, entries, [retry.message]);
   } catch (error) {
     if (error instanceof TerminalError) ctx.stream(stream).write({ type: "error", errorText: error.message });
     throw error;
   }
+  warnOfDifferences(submission, entries);
   ctx.state.clear(UNFINISHED);
   const messages = messagesOf(entries);
   const continued = retry?.message ?? (submission.type === "respond" ? messages.at(-1) : undefined);
@@ -151,6 +154,7 @@ async function answer(
   try {
     if ((await ctx.waitFor(STOPPED, stream, { timeout: "0s" })).ok) throw new CancelledError();
     const { modelStep = {}, toolSteps = {}, ...settings } = await settingsOf(ctx, messages);
+    checkChatSettings(settings);
     const { tools = {} } = settings;
     writer = new Answer(ctx, stream, tools, base);
     const prompt = await convertToModelMessages(messages, { tools });

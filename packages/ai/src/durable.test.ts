@@ -245,3 +245,30 @@ it("fails a handler that awaits only consumeStream if the model call fails", asy
   );
   await assert.rejects(run.handle.attach(), { code: "model-rejected" });
 });
+
+it("lets onEnd await the result of its own call", async () => {
+  await using run = await start(async (ctx) => {
+    let seen = "";
+    const onEnd = async () => void (seen = await result.text);
+    const result = durable(ctx).streamText({ model: scriptedModel(["a"]), prompt: "?", onEnd });
+    return [await result.text, seen];
+  });
+  assert.deepEqual(await run.handle.attach(), ["a", "a"]);
+});
+
+it("makes a handler wait for onEnd if it reads the result while onEnd is running", async () => {
+  await using run = await start(async (ctx) => {
+    const started = Promise.withResolvers<void>();
+    let saved = "";
+    const onEnd = async () => {
+      started.resolve();
+      await ctx.run("prepare", () => {});
+      saved = await ctx.run("save", async () => await result.text);
+    };
+    const result = durable(ctx).streamText({ model: scriptedModel(["a"]), prompt: "?", onEnd });
+    void result.consumeStream();
+    await started.promise;
+    return [await result.text, saved];
+  });
+  assert.deepEqual(await run.handle.attach(), ["a", "a"]);
+});

@@ -17,18 +17,23 @@ import {
 } from "@holdfast/sdk";
 import {
   gateway,
+  generateId,
   generateText,
   streamText,
   wrapLanguageModel,
   type LanguageModel,
+  type StepResult,
   type TextStreamPart,
   type ToolSet,
 } from "ai";
 
-import { checkAtEnd, watchCallbacks } from "./callbacks.ts";
-import { generate, stream, type Model, type ModelParams, type ModelPart } from "./model-call.ts";
+import { isSecondRevision, nextStepName } from "./call-number.ts";
+import { CallbackScope, checkAtEnd, watchCallbacks } from "./callbacks.ts";
+import { Downloads } from "./downloads.ts";
+import { generate, stream, type Model, type ModelPart } from "./model-call.ts";
 import { libraryError, modelError, UNKNOWN_OUTCOME } from "./provider-error.ts";
-import { storable } from "./tool-output.ts";
+import { storable, withoutBigints } from "./tool-output.ts";
+import { checkSettings } from "./unsupported.ts";
 
 export type StepOptions = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout">;
 
@@ -71,14 +76,6 @@ export interface Observer {
 const MODEL_STEP: StepOptions = { retry: { attempts: 10, initial: "1s" } };
 const TOOL_STEP: StepOptions = { retry: { attempts: 3 } };
 
-/** The settings that depend on unrecorded time, and their replacements. */
-const UNSUPPORTED = {
-  abortSignal: "Cancel the invocation instead",
-  timeout: "Set a timeout in modelStep or toolSteps instead",
-  streamRetries: "Set a retry policy in modelStep instead",
-  experimental_transform: "Transform the text in a model middleware instead",
-} as const;
-
 const steps = new WeakMap<object, StepContext>();
 
 /**
@@ -119,12 +116,14 @@ export class DurableCall {
   #error: Error | undefined;
   /** True if the call is part of the cleanup after a cancellation. */
   readonly #isCleanup: boolean;
+  readonly #stepName: string;
 
   constructor(ctx: Context, options: StepsOptions, observer: Observer) {
     this.#ctx = ctx;
     this.#options = options;
     this.#observer = observer;
     this.#isCleanup = ctx.cancelSignal.aborted;
+    this.#stepName = nextStepName(ctx);
   }
 
   /** A cancellation ends the call even if other code, such as a telemetry integration, has caught it. */
@@ -147,24 +146,30 @@ export class DurableCall {
 
   streamText(settings: Settings): ReturnType<typeof streamText<ToolSet>> {
     type Part = TextStreamPart<ToolSet>;
+    const bound = this.#settings(settings);
+    const fail = this.#failure(bound);
     // By default, the AI SDK reports an error as a part and then resolves with a partial result.
-    const transform = (part: Part, controller: TransformStreamDefaultController<Part>): void => {
-      if (part.type === "error") throw this.#fatal ?? libraryError(part.error);
-      if (part.type === "finish" && this.#fatal !== undefined) throw this.#fatal;
+    const transform = (
+      part: Part,
+      controller: TransformStreamDefaultController<Part>,
+    ): Promise<never> | undefined => {
+      if (part.type === "error") return fail(this.#fatal ?? libraryError(part.error));
+      if (part.type === "finish" && this.#fatal !== undefined) return fail(this.#fatal);
       // An error that fails only the attempt must not be recorded as the result of a tool.
       const isRetried =
         part.type === "tool-error" && part.error === this.#error && !(part.error instanceof TerminalError);
       if (!isRetried) this.#observer.part?.(part);
       controller.enqueue(part);
+      return undefined;
     };
-    const result = streamText({
-      ...this.#settings(settings),
-      experimental_transform: () => new TransformStream({ transform }),
-    });
-    if ((settings.onEnd ?? settings.onFinish) !== undefined)
-      checkAtEnd(result, () => {
-        if (this.#fatal !== undefined) throw this.#fatal;
-      });
+    const onEnd = bound.onEnd ?? bound.onFinish;
+    const endScope = new CallbackScope();
+    if (onEnd !== undefined) bound.onEnd = (event) => endScope.run(() => onEnd(event));
+    const result = streamText({ ...bound, experimental_transform: () => new TransformStream({ transform }) });
+    const check = (): void => {
+      if (this.#fatal !== undefined) throw this.#fatal;
+    };
+    if (onEnd !== undefined) checkAtEnd(result, check, endScope);
     const consume = result.consumeStream.bind(result);
     // The AI SDK's version resolves after an error, so a handler that awaits nothing else would succeed.
     result.consumeStream = (options) => {
@@ -181,10 +186,41 @@ export class DurableCall {
     return result;
   }
 
+  /**
+   * Returns the function that ends a streamed call with an error. The AI SDK does not see that error, so the function calls
+   * `onError` or `onAbort` itself. Changes `settings` to collect the argument of `onAbort`.
+   */
+  #failure(settings: Settings): (error: unknown) => Promise<never> {
+    const { onError, onAbort, onStepFinish, onStepEnd = onStepFinish } = settings;
+    const completed: Array<StepResult<ToolSet>> = [];
+    const callId = `call-${generateId()}`;
+    if (onAbort !== undefined) {
+      settings._internal = { ...settings._internal, generateCallId: () => callId };
+      settings.onStepEnd = (step) => {
+        completed.push(step);
+        return onStepEnd?.(step);
+      };
+    }
+    const notify = async (error: TerminalError): Promise<never> => {
+      try {
+        if (error instanceof CancelledError) await onAbort?.({ callId, steps: completed, reason: error });
+        else await onError?.({ error });
+      } catch {
+        // The call is already failing, and the first error explains why.
+      }
+      throw error;
+    };
+    return (error) => {
+      const callback = error instanceof CancelledError ? onAbort : onError;
+      // Other errors fail only the attempt, so they must leave nothing in the journal.
+      if (error instanceof TerminalError && callback !== undefined && isSecondRevision(this.#ctx))
+        return notify(error);
+      throw error;
+    };
+  }
+
   #settings(settings: Settings): Settings {
-    for (const [name, advice] of Object.entries(UNSUPPORTED))
-      if (Reflect.get(settings, name) !== undefined)
-        throw new UsageError(`The AI SDK setting ${name} cannot be replayed. ${advice}.`);
+    checkSettings(settings);
     const { model, tools, prepareStep, output } = settings;
     // A call without tools can share its options with a call that has tools.
     if (tools !== undefined)
@@ -195,7 +231,13 @@ export class DurableCall {
           );
     const prefix = this.#ctx.uuid();
     let ids = 0;
-    const result = { ...watchCallbacks(settings, this.#report), model: this.#model(model), maxRetries: 0 };
+    const downloads = new Downloads(settings.experimental_download, () => isSecondRevision(this.#ctx));
+    const result = {
+      ...watchCallbacks(settings, this.#report),
+      model: this.#model(model, downloads),
+      maxRetries: 0,
+      experimental_download: downloads.defer,
+    };
     result._internal = { generateId: () => `${prefix}-${ids++}` };
     if (tools !== undefined)
       result.tools = Object.fromEntries(
@@ -205,7 +247,7 @@ export class DurableCall {
       result.prepareStep = async (input) => {
         const step = await prepareStep(input);
         if (step?.model === undefined || step.model === input.model) return step;
-        return { ...step, model: this.#model(step.model) };
+        return { ...step, model: this.#model(step.model, downloads) };
       };
     if (output !== undefined)
       result.output = {
@@ -216,16 +258,26 @@ export class DurableCall {
     return result;
   }
 
-  #model(given: LanguageModel): Model {
+  #model(given: LanguageModel, downloads: Downloads): Model {
     const provider = globalThis.AI_SDK_DEFAULT_PROVIDER ?? gateway;
     const model = typeof given === "string" ? provider.languageModel(given) : given;
     return wrapLanguageModel({
       model,
       middleware: {
-        wrapGenerate: ({ model, params }) =>
-          this.#modelStep((step) => generate(model, { ...params, abortSignal: step.signal })),
+        wrapGenerate: async ({ model, params }) => {
+          const request = downloads.take(params);
+          const result = await this.#modelStep(async (step) => generate(model, await request(step.signal)));
+          downloads.addGenerated(result.content);
+          return result;
+        },
         wrapStream: async ({ model, params }) => {
-          const parts = await this.#modelStep((step) => this.#stream(model, params, step));
+          const request = downloads.take(params);
+          const parts = await this.#modelStep(async (step) => {
+            const received: ModelPart[] = [];
+            const onPart = this.#observer.execution?.(step, received) ?? (() => {});
+            return stream(model, await request(step.signal), received, onPart);
+          });
+          downloads.addGenerated(parts);
           const start = (controller: ReadableStreamDefaultController<ModelPart>): void => {
             for (const part of parts) controller.enqueue(part);
             controller.close();
@@ -236,18 +288,12 @@ export class DurableCall {
     });
   }
 
-  #stream(model: Model, params: ModelParams, step: StepContext): Promise<ModelPart[]> {
-    const parts: ModelPart[] = [];
-    const onPart = this.#observer.execution?.(step, parts) ?? (() => {});
-    return stream(model, { ...params, abortSignal: step.signal }, parts, onPart);
-  }
-
   async #modelStep<Result>(call: (step: StepContext) => Promise<Result>): Promise<Result> {
     if (this.#fatal !== undefined) throw this.#fatal;
     this.#observer.beforeModel?.();
     const run = (step: StepContext): Promise<Result> =>
       call(step).catch((error: unknown) => Promise.reject(modelError(error)));
-    return this.#ctx.run<Result>("model", run, { ...MODEL_STEP, ...this.#options.modelStep });
+    return this.#ctx.run<Result>(this.#stepName, run, { ...MODEL_STEP, ...this.#options.modelStep });
   }
 
   #tool(toolName: string, tool: ToolSet[string]): ToolSet[string] {
@@ -262,11 +308,11 @@ export class DurableCall {
       const call = { toolCallId: options.toolCallId, toolName, input };
       const run = async (step?: StepContext): Promise<unknown> => {
         const own = step === undefined ? options : { ...options, abortSignal: step.signal };
-        const output = (): Promise<unknown> => finalOutput(execute.call(tool, input as never, own as never));
-        if (step === undefined) return output();
+        const result = (): Promise<unknown> => finalOutput(execute.call(tool, input as never, own as never));
+        if (step === undefined) return result();
         steps.set(own, step);
         try {
-          return storable(await output());
+          return storable(await result());
         } catch (error) {
           if (!(error instanceof NestedOperationError)) throw error;
           throw new NestedOperationError(
@@ -275,11 +321,11 @@ export class DurableCall {
         }
       };
       this.#observer.beforeTool?.(call);
+      let output: unknown;
       try {
         const name = `tool ${toolName} ${call.toolCallId}`;
-        const output = await (given === false ? run() : this.#ctx.run(name, run, { ...TOOL_STEP, ...given }));
-        this.#observer.afterTool?.({ type: "tool-result", ...call, output });
-        return output;
+        const options = given && given.atMostOnce === true ? given : { ...TOOL_STEP, ...given };
+        output = await (given === false ? run() : this.#ctx.run(name, run, options));
       } catch (thrown) {
         // An execution that timed out or lost its connection can have completed its side effect.
         const error =
@@ -290,8 +336,21 @@ export class DurableCall {
         else this.#observer.afterTool?.({ type: "tool-error", ...call, error });
         throw error;
       }
+      return this.#completed(tool, call, output);
     };
     return { ...watched, execute: durably } as ToolSet[string];
+  }
+
+  /** The tool has taken effect, so an error here ends the call. A model that is told of an error would repeat the tool. */
+  #completed(tool: ToolSet[string], call: ToolCall, recorded: unknown): unknown {
+    try {
+      const output = tool.toModelOutput === undefined ? withoutBigints(recorded) : recorded;
+      this.#observer.afterTool?.({ type: "tool-result", ...call, output });
+      return output;
+    } catch (error) {
+      this.#report(error);
+      throw error;
+    }
   }
 }
 

@@ -1,12 +1,14 @@
 /**
  * The history of a chat is an append-only list of messages. An entry with the ID of an earlier message replaces that message
  * and removes all later ones. This one rule covers edits, regenerated answers and answers that continue after an approval.
+ * An entry can also name the message that it replaces in `replaces`, which removes a failed message.
  */
 import { TerminalError } from "@holdfast/sdk";
 import { isToolUIPart, type UIMessage } from "ai";
 
 import { checkSize } from "./message-size.ts";
 import { UNKNOWN_OUTCOME } from "./provider-error.ts";
+import { warnOnce } from "./warn.ts";
 import {
   countSteps,
   isSame,
@@ -17,20 +19,30 @@ import {
 } from "./wire.ts";
 
 type Part = UIMessage["parts"][number];
+type Entry = UIMessage & { readonly replaces?: string };
+type Question = Exclude<Submission, { readonly type: "respond" }>;
 
-export function messagesOf(entries: readonly UIMessage[]): UIMessage[] {
+export function messagesOf(entries: readonly Entry[]): UIMessage[] {
   const messages: UIMessage[] = [];
   const indexes = new Map<string, number>();
-  for (const entry of entries) {
-    const index = indexes.get(entry.id);
+  for (const { replaces, ...entry } of entries) {
+    const index = indexes.get(replaces ?? entry.id);
     if (index !== undefined) for (const { id } of messages.splice(index)) indexes.delete(id);
     indexes.set(entry.id, messages.push(entry) - 1);
   }
   return messages;
 }
 
-/** Returns the entries that a submission adds. The last one is the message to answer or continue. */
-export function entriesFor(submission: Submission, entries: readonly UIMessage[]): UIMessage[] {
+/**
+ * Returns the entries that a submission adds. The last one is the message to answer or continue.
+ *
+ * @param isUnfinished True if the last answer has failed or was stopped.
+ */
+export function entriesFor(
+  submission: Submission,
+  entries: readonly UIMessage[],
+  isUnfinished: boolean,
+): UIMessage[] {
   const last = entries.at(-1);
   if (submission.type === "respond") {
     if (
@@ -50,9 +62,63 @@ export function entriesFor(submission: Submission, entries: readonly UIMessage[]
   // The idempotency key catches a repeated message only until its retention ends.
   if (submission.type === "append" && entries.some((entry) => entry.id === id))
     throw conflict("This message has already been submitted");
+  const history = messagesOf(entries);
+  checkLaterMessages(submission, history);
+  const added = afterRemovals(submission, history, isUnfinished, messages);
   // Providers reject a prompt that has a tool call without a result.
-  if (last === undefined || !last.parts.some(isOpen)) return messages;
-  return [closeTools(withResults(last, submission.results), "The user sent another message."), ...messages];
+  if (last === undefined || !last.parts.some(isOpen)) return added;
+  return [closeTools(withResults(last, submission.results), "The user sent another message."), ...added];
+}
+
+/** An edit or a regenerated answer must not hide a message that its page has never seen. */
+function checkLaterMessages(
+  { message, isAttached, removedIds = [] }: Question,
+  history: readonly UIMessage[],
+): void {
+  if (isAttached !== true || !history.some(({ id }) => id === message.id)) return;
+  const { id } = history.findLast(({ role }) => role === "user") ?? message;
+  if (id !== message.id && !removedIds.includes(id)) throw conflict("The chat has later messages");
+}
+
+/**
+ * Returns the entries that add `added`, and that remove the failed messages which the page has removed. Only the messages after
+ * the last complete answer or tool call can be removed, because a model that does not see a tool call can repeat it.
+ */
+function afterRemovals(
+  { message, removedIds }: Question,
+  history: readonly UIMessage[],
+  isUnfinished: boolean,
+  added: readonly UIMessage[],
+): Entry[] {
+  const removed = new Set(removedIds);
+  const edited = history.findIndex(({ id }) => id === message.id);
+  const earlier = edited === -1 ? history : history.slice(0, edited);
+  const isPermanent = (each: UIMessage): boolean =>
+    each.role !== "user" && (each !== history.at(-1) || !isUnfinished || each.parts.some(isToolUIPart));
+  const failed = earlier.slice(earlier.findLastIndex(isPermanent) + 1);
+  // A partial answer is removed with its question.
+  const isRemoved = ({ id, role }: UIMessage, index: number): boolean =>
+    removed.has(role === "user" ? id : (failed[index - 1]?.id ?? id));
+  const start = failed.findIndex(isRemoved);
+  const replaces = failed[start]?.id;
+  if (replaces === undefined) return [...added];
+  const retained = failed.filter((each, index) => index > start && !isRemoved(each, index));
+  return [...retained, ...added].map((each, index) => (index === 0 ? { ...each, replaces } : each));
+}
+
+/** Warns if the model receives other messages than the page shows. `entries` includes the submission. */
+export function warnOfDifferences(submission: Submission, entries: readonly UIMessage[]): void {
+  if (submission.type === "respond") return;
+  const { firstId, removedIds } = submission;
+  if (firstId !== undefined && !entries.some(({ id }) => id === firstId))
+    warnOnce(
+      "A chat is ignoring the initial messages of a page, because its history does not have them. Pass them to the model in instructions or prepareStep instead.",
+    );
+  const removed = new Set(removedIds);
+  if (removed.size > 0 && messagesOf(entries).some(({ id }) => removed.has(id)))
+    warnOnce(
+      "A page has removed a message that has an answer or a tool call. The message stays in the chat's history. To replace it, edit it or an earlier message.",
+    );
 }
 
 /** Adds the results of the tools that have run in the browser. */

@@ -1,6 +1,15 @@
 /** Decides which errors of a model provider are retried. */
 import { PauseError, RetryableError, TerminalError } from "@holdfast/sdk";
-import { AISDKError } from "ai";
+import {
+  AISDKError,
+  EmptyResponseBodyError,
+  InvalidResponseDataError,
+  InvalidStreamPartError,
+  JSONParseError,
+  NoContentGeneratedError,
+  StreamProviderError,
+  TypeValidationError,
+} from "ai";
 
 /** The fields that the errors of providers, gateways and response streams have in common. */
 interface ProviderError {
@@ -16,6 +25,17 @@ export const UNKNOWN_OUTCOME = "The outcome of the tool call is unknown, and it 
 
 const RETRIED_STATUSES: ReadonlySet<number> = new Set([408, 409, 429]);
 
+/** These errors describe a damaged response. The AI SDK's other errors without a status describe the request. */
+const RESPONSE_ERRORS = [
+  EmptyResponseBodyError,
+  InvalidResponseDataError,
+  InvalidStreamPartError,
+  JSONParseError,
+  NoContentGeneratedError,
+  StreamProviderError,
+  TypeValidationError,
+];
+
 /** Converts the error of a model call. The result has no `cause`, because a provider's error contains the whole prompt. */
 export function modelError(thrown: unknown): Error {
   if (thrown instanceof TerminalError || thrown instanceof RetryableError || thrown instanceof PauseError)
@@ -27,7 +47,7 @@ export function modelError(thrown: unknown): Error {
   // Other errors without a status are usually network failures. A response that broke off has a status below 400.
   const isPermanent =
     status === undefined
-      ? AISDKError.isInstance(thrown)
+      ? AISDKError.isInstance(thrown) && !RESPONSE_ERRORS.some((type) => type.isInstance(thrown))
       : status >= 400 && status < 500 && !RETRIED_STATUSES.has(status);
   if (isPermanent && error.isRetryable !== true)
     return new TerminalError(message, { code: "model-rejected", status: 502, data: { status } });

@@ -393,11 +393,12 @@ describe("a page with messages that are queued behind an answer", () => {
   it("stops the messages before the stop, and answers the one after it, without waiting in between", async () => {
     await using harness = await open(scriptedModel(["Wait.", hang], ["Four."], [toolCall("pay")]));
     const { tab } = await begin(harness);
+    let { messages } = tab;
     const send = (id) =>
       tab.holdfast.sendMessages({
         chatId: "c1",
         trigger: "submit-message",
-        messages: [{ id, role: "user", parts: [{ type: "text", text: id }] }],
+        messages: (messages = [...messages, { id, role: "user", parts: [{ type: "text", text: id }] }]),
       });
     const results = await Promise.all([send("2"), send("3"), tab.holdfast.stop("c1"), send("4")]);
     for (const stream of results) await Array.fromAsync(stream ?? []);

@@ -1,8 +1,8 @@
-/** Continues an answer that has failed or was stopped after its completed tool calls, so that they do not run again. */
+/** Continues an answer that is not waiting for the user after its completed tool calls, so that they do not run again. */
 import { isToolUIPart, type UIMessage } from "ai";
 
 import { isOpen } from "./history.ts";
-import { countSteps, type Submission, type ToolResponse } from "./wire.ts";
+import { countSteps, textLength, type Submission, type ToolResponse } from "./wire.ts";
 
 /** An answer that has failed or was stopped. It can be retried while the history has `version` entries. */
 export type Unfinished = { readonly messageId: string; readonly version: number };
@@ -12,9 +12,11 @@ export interface Retry {
   readonly message: UIMessage;
   /** True if the text of the last step was removed from the message. */
   readonly isShortened: boolean;
+  /** True if the message differs from the stored one. */
+  readonly isChanged: boolean;
 }
 
-/** Returns undefined unless the submission comes from a page that shows the unfinished answer as it is stored. */
+/** Returns undefined unless the submission comes from a page that shows the last answer as it is stored. */
 export function retryOf(
   submission: Submission,
   entries: readonly UIMessage[],
@@ -22,8 +24,9 @@ export function retryOf(
 ): Retry | undefined {
   if (submission.type !== "respond") return undefined;
   const { messageId: id, steps, responses } = submission;
-  if (!isUnfinished(id, entries, unfinished)) return undefined;
   const last = entries.at(-1);
+  const isFinished = !isUnfinished(id, entries, unfinished);
+  if (isFinished && (last?.id !== id || last.role !== "assistant")) return undefined;
   // An answer without content is not stored.
   const message: UIMessage = last?.id === id ? last : { id, role: "assistant", parts: [] };
   const { parts } = message;
@@ -36,7 +39,17 @@ export function retryOf(
         JSON.stringify(call.output ?? null) === JSON.stringify(output ?? null),
     );
   if (countSteps(message) !== steps || parts.some(isOpen) || !responses.every(isStored)) return undefined;
-  return retryFrom(message);
+  if (!isFinished) return retryFrom(message);
+  // A page that has lost its connection has only a part of the answer, and its user has not asked for more.
+  const results = calls.filter(({ state }) => state !== "output-denied");
+  if (submission.textLength !== textLength(message) || responses.length !== results.length) return undefined;
+  if (calls.length > 0) return { message, isShortened: false, isChanged: false };
+  // The empty step marks the text as complete, so that a retry of the continuation keeps it.
+  return {
+    message: { ...message, parts: [...parts, { type: "step-start" }] },
+    isShortened: false,
+    isChanged: true,
+  };
 }
 
 export function isUnfinished(
@@ -52,7 +65,11 @@ export function retryFrom(message: UIMessage): Retry {
   const { parts } = message;
   const start = lastStepStart(message);
   const isShortened = start < parts.length && !parts.slice(start).some(isToolUIPart);
-  return { message: isShortened ? { ...message, parts: parts.slice(0, start) } : message, isShortened };
+  return {
+    message: isShortened ? { ...message, parts: parts.slice(0, start) } : message,
+    isShortened,
+    isChanged: isShortened,
+  };
 }
 
 function lastStepStart({ parts }: UIMessage): number {

@@ -35,6 +35,9 @@ export interface ChatRouteOptions {
 }
 
 const BODY_BYTES_MAX = 4 * 1024 * 1024;
+/** Proxies commonly close a connection after 60 idle seconds, and the transport does so after 45. */
+const HEARTBEAT_MS = 15_000;
+const COMMENT = ":\n\n";
 const NO_STORE = { "cache-control": "no-store, no-transform" };
 
 /**
@@ -152,18 +155,25 @@ function follow(
       await client.send(chat.recover, ...([chatId] as never));
     return event;
   };
+  let heartbeat: ReturnType<typeof setInterval> | undefined;
   const body = new ReadableStream<Uint8Array>({
     // The comment makes servers send the headers before the first event.
-    start: (controller) => controller.enqueue(encoder.encode(":\n\n")),
+    start: (controller) => controller.enqueue(encoder.encode(COMMENT)),
     async pull(controller) {
-      const event = await read().catch((error: unknown): Rejected => ({
-        type: "rejected",
-        message: permanentRejection(error).message,
-      }));
+      heartbeat = setInterval(() => controller.enqueue(encoder.encode(COMMENT)), HEARTBEAT_MS);
+      const event = await read()
+        .finally(() => clearInterval(heartbeat))
+        .catch((error: unknown): Rejected => ({
+          type: "rejected",
+          message: permanentRejection(error).message,
+        }));
       if (event === undefined) controller.close();
       else controller.enqueue(encoder.encode(`data: ${JSON.stringify(event)}\n\n`));
     },
-    cancel: () => closed.abort(),
+    cancel() {
+      clearInterval(heartbeat);
+      closed.abort();
+    },
   });
   return new Response(body, {
     headers: { ...NO_STORE, "content-type": "text/event-stream", "x-accel-buffering": "no" },

@@ -18,8 +18,14 @@ export function isSameQuestion(shown: UIMessage | undefined, other: UIMessage | 
  */
 export function showsAll(shown: UIMessage | undefined, stored: UIMessage): boolean {
   if (shown?.id !== stored.id || countSteps(shown) !== countSteps(stored)) return false;
-  const contentOf = ({ parts }: UIMessage): UIMessage["parts"] =>
-    parts.filter(({ type }) => type !== "step-start");
+  // The stream delivers sources, files and custom parts after their step is recorded, so their positions differ on the page.
+  const contentOf = ({ parts }: UIMessage): UIMessage["parts"] => {
+    const groupOf = (part: UIMessage["parts"][number]): string =>
+      "text" in part || "toolCallId" in part ? "" : part.type;
+    return parts
+      .filter(({ type }) => type !== "step-start")
+      .toSorted((a, b) => groupOf(a).localeCompare(groupOf(b)));
+  };
   const [own, parts] = [contentOf(shown), contentOf(stored)];
   const shows = (part: UIMessage["parts"][number], index: number): boolean => {
     const other = own[index];

@@ -1,31 +1,55 @@
 /** Converts the messages of a page to a submission. It runs in browsers, so it imports only types from the AI SDK. */
 import type { ChatTransport, UIMessage } from "ai";
 
-import { countSteps, isSame, type Submission, type ToolResponse, type ToolResponses } from "./wire.ts";
+import {
+  countSteps,
+  isSame,
+  textLength,
+  type Submission,
+  type ToolResponse,
+  type ToolResponses,
+} from "./wire.ts";
 
 /** In characters of JSON. Large results of the server's own tools must not make a message exceed the request limit. */
 const RESULTS_LENGTH_MAX = 500_000;
+/** Bounds the size of a request. The server needs only the newest IDs. */
+const REMOVED_MAX = 1_000;
 
 /** Sends only what is new. The server has the history. */
 export function submissionOf(
   { trigger, messageId, messages }: Parameters<ChatTransport<UIMessage>["sendMessages"]>[0],
   unsentIds: ReadonlySet<string>,
   known: ReadonlyMap<string, readonly UIMessage[]>,
+  isAttached: boolean,
 ): Submission {
   const message = messages.at(-1);
   if (message === undefined) throw new Error("The chat has no message to submit.");
   if (message.role !== "assistant") {
     const unsent = messages.slice(0, -1).filter(({ id }) => unsentIds.has(id));
-    const content = { message, ...(unsent.length === 0 ? {} : { unsent }), ...resultsIn(messages) };
+    const shownIds = new Set(messages.map(({ id }) => id));
+    const removedIds = [...known.keys()].filter((id) => !shownIds.has(id)).slice(-REMOVED_MAX);
+    const [first = message] = messages;
+    const content = {
+      message,
+      ...(unsent.length === 0 ? {} : { unsent }),
+      ...(removedIds.length === 0 ? {} : { removedIds }),
+      ...(first === message ? {} : { firstId: first.id }),
+      ...resultsIn(messages),
+    };
     if (trigger === "submit-message" && messageId === undefined)
       return { id: `append:${message.id}`, type: "append", ...content };
     // An edit and a retry both pass a message ID. The server compares the message, but another tab may have edited its copy.
     const isRetry = known.get(message.id)?.some((each) => isSame(each, message)) === true;
     const type = trigger === "submit-message" ? "replace" : "regenerate";
-    return { id: `${type}:${randomId()}`, type, isRetry, ...content };
+    return { id: `${type}:${randomId()}`, type, isRetry, isAttached, ...content };
   }
   // The history rejects a second response. With a fixed ID, a rejected or stopped response would block the next one.
-  return { id: `respond:${randomId()}`, type: "respond", ...responsesIn(message) };
+  return {
+    id: `respond:${randomId()}`,
+    type: "respond",
+    textLength: textLength(message),
+    ...responsesIn(message),
+  };
 }
 
 /** Returns the tool results in the last step of the previous answer. The page may have added them without submitting them. */

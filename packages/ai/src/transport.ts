@@ -5,6 +5,7 @@ import type { ChatRequestOptions, ChatTransport, UIMessage, UIMessageChunk } fro
 import { chunksOf } from "./message-chunks.ts";
 import { isSameQuestion, showsAll } from "./shown.ts";
 import { randomId, submissionOf } from "./submission.ts";
+import { warnOnce } from "./warn.ts";
 import { isSame, type Action, type Item, type Latest, type Rejected, type Submission } from "./wire.ts";
 
 /** Options of `HoldfastChatTransport`. */
@@ -44,7 +45,7 @@ type ChatState = {
   readonly unsent: Set<string>;
 };
 
-type Caller = Pick<ChatRequestOptions, "headers"> & {
+type Caller = ChatRequestOptions & {
   readonly chatId: string;
   readonly abortSignal?: AbortSignal | undefined;
 };
@@ -54,10 +55,14 @@ const RETRY_MS_MIN = 100;
 const RETRY_MS_MAX = 3_000;
 /** About a minute, if the requests fail immediately. */
 const FAILURES_MAX = 24;
-/** The time after which a submission or a stop is sent again, because later ones wait for its response. */
-const WRITE_MS = 60_000;
-/** The timeout doubles each time it expires, up to this factor. Slower uploads fail. */
-const WRITE_FACTOR_MAX = 4;
+/** The time after which a request without a response is sent again. */
+const REQUEST_MS = 60_000;
+/** The timeout doubles each time it expires, up to this factor. Slower transfers fail. */
+const REQUEST_FACTOR_MAX = 4;
+/** The time without data after which the transport reconnects to an answer. It spans three heartbeats of the route. */
+const IDLE_MS = 45_000;
+
+const CONNECTION_LOST = "The connection to the chat was lost.";
 
 /** A response that a retry would not change. */
 class RejectedError extends Error {}
@@ -76,6 +81,9 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   readonly #chats = new Map<string, ChatState>();
 
   constructor(options: ChatTransportOptions = {}) {
+    for (const name of Object.keys(options))
+      if (name !== "api" && name !== "fetch")
+        warnOnce(`HoldfastChatTransport: ignoring the unknown option "${name}". Valid options: api, fetch.`);
     this.#options = options;
   }
 
@@ -115,14 +123,14 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     if (state.writeCount > 0)
       state.writes = Promise.allSettled([
         state.writes,
-        this.#json({ chatId }, { type: "stop", id: randomId() }, WRITE_MS),
+        this.#json({ chatId }, { type: "stop", id: randomId() }),
       ]);
     await this.#write({ chatId }, { type: "stop", id: randomId() });
   }
 
   async sendMessages(options: SendOptions<Message>): Promise<ReadableStream<UIMessageChunk>> {
     const state = this.#stateOf(options.chatId);
-    const submission = submissionOf(options, state.unsent, state.known);
+    const submission = submissionOf(options, state.unsent, state.known, state.page !== undefined);
     const messages = submission.type === "respond" ? [] : [...(submission.unsent ?? []), submission.message];
     for (const message of messages) {
       state.unsent.add(message.id);
@@ -187,7 +195,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     const state = this.#stateOf(caller.chatId);
     state.writeCount++;
     const response = state.writes
-      .then(() => this.#json<Result>(caller, action, WRITE_MS))
+      .then(() => this.#json<Result>(caller, action))
       .finally(() => state.writeCount--);
     state.writes = response.catch(() => undefined);
     return response;
@@ -238,34 +246,54 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   ): Promise<void> {
     let after: string | undefined;
     await retry(caller.abortSignal, async (progress) => {
-      const response = await this.#post(caller, { type: "follow", invocationId, after });
-      for await (const line of linesOf(response)) {
-        progress();
-        if (!line.startsWith("data: ")) continue;
-        const event = JSON.parse(line.slice("data: ".length)) as StreamEvent<Item> | Rejected;
-        if (event.type === "rejected") throw new RejectedError(event.message);
-        onEvent(event);
-        if (event.type === "end" || event.type === "trimmed") return;
-        after = event.id;
+      const idle = new AbortController();
+      let timer: ReturnType<typeof setTimeout> | undefined;
+      const restartTimer = (): void => {
+        clearTimeout(timer);
+        timer = setTimeout(() => idle.abort(new Error(CONNECTION_LOST)), IDLE_MS);
+      };
+      restartTimer();
+      try {
+        const abortSignal = signalOf(idle, caller);
+        const response = await this.#post(
+          { ...caller, abortSignal },
+          { type: "follow", invocationId, after },
+        );
+        for await (const line of linesOf(response, restartTimer)) {
+          progress();
+          if (!line.startsWith("data: ")) continue;
+          const event = JSON.parse(line.slice("data: ".length)) as StreamEvent<Item> | Rejected;
+          if (event.type === "rejected") throw new RejectedError(event.message);
+          onEvent(event);
+          if (event.type === "end" || event.type === "trimmed") return;
+          after = event.id;
+        }
+      } finally {
+        clearTimeout(timer);
       }
-      throw new Error("The connection to the chat was lost.");
+      throw new Error(CONNECTION_LOST);
     });
   }
 
   /** Every action is idempotent, so a request without a response can be retried. */
-  #json<Result>(caller: Caller, action: Action, timeoutMs?: number): Promise<Result> {
+  #json<Result>(caller: Caller, action: Action): Promise<Result> {
     let timeout: AbortSignal | undefined;
     let factor = 1;
     return retry(caller.abortSignal, async () => {
-      if (timeout?.aborted === true) factor = Math.min(2 * factor, WRITE_FACTOR_MAX);
-      timeout = timeoutMs === undefined ? undefined : AbortSignal.timeout(factor * timeoutMs);
-      return (await (
-        await this.#post({ ...caller, abortSignal: timeout ?? caller.abortSignal }, action)
-      ).json()) as Result;
+      if (timeout?.aborted === true) factor = Math.min(2 * factor, REQUEST_FACTOR_MAX);
+      timeout = AbortSignal.timeout(factor * REQUEST_MS);
+      const abortSignal = signalOf({ signal: timeout }, caller);
+      return (await (await this.#post({ ...caller, abortSignal }, action)).json()) as Result;
     });
   }
 
-  async #post({ chatId, headers: given, abortSignal }: Caller, action: Action): Promise<Response> {
+  async #post(caller: Caller, action: Action): Promise<Response> {
+    const { chatId, headers: given, abortSignal } = caller;
+    for (const name of ["body", "metadata"] as const)
+      if (caller[name] !== undefined)
+        warnOnce(
+          `HoldfastChatTransport: ignoring the request option "${name}". Put the data in the metadata of the message instead.`,
+        );
     const { api = "/api/chat", fetch: send = fetch } = this.#options;
     const headers = new Headers(given);
     headers.set("content-type", "application/json");
@@ -287,7 +315,10 @@ async function unlessAborted(work: Promise<void>, signal: AbortSignal | undefine
   signal?.throwIfAborted();
 }
 
-function signalOf({ signal }: AbortController, { abortSignal = signal }: Caller): AbortSignal {
+function signalOf(
+  { signal }: { readonly signal: AbortSignal },
+  { abortSignal = signal }: Caller,
+): AbortSignal {
   return AbortSignal.any([signal, abortSignal]);
 }
 
@@ -321,13 +352,14 @@ function decoder(emit: (chunk: UIMessageChunk) => void): (event: StreamEvent<Ite
   };
 }
 
-async function* linesOf({ body }: Response): AsyncGenerator<string> {
+async function* linesOf({ body }: Response, onData: () => void): AsyncGenerator<string> {
   if (body === null) return;
   // Not all browsers can iterate over a ReadableStream.
   const reader = body.pipeThrough(new TextDecoderStream()).getReader();
   let rest = "";
   try {
     for (let next = await reader.read(); !next.done; next = await reader.read()) {
+      onData();
       const lines = (rest + next.value).split("\n");
       rest = lines.pop() ?? "";
       yield* lines;

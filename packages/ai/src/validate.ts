@@ -21,7 +21,7 @@ export function readAction(body: unknown): Action & { readonly chatId: string } 
 }
 
 export function readSubmission(value: unknown): Submission {
-  const { id, type, message, unsent = [], results } = fields(value, "The submission");
+  const { id, type, message, unsent = [], results, removedIds = [] } = fields(value, "The submission");
   check(typeof id === "string" && /^[\x21-\x7e]{1,300}$/.test(id), "The submission has an invalid ID");
   if (type === "respond") readResponses(value);
   else {
@@ -30,6 +30,7 @@ export function readSubmission(value: unknown): Submission {
       type === "append" || type === "replace" || type === "regenerate",
       "The submission has an unknown type",
     );
+    check(Array.isArray(removedIds), "removedIds must be an array");
     check(Array.isArray(unsent), "unsent must be an array");
     for (const each of [...(unsent as unknown[]), message]) readMessage(fields(each, "The message"));
   }

@@ -33,10 +33,18 @@ export type Submission = { readonly id: string } & (
       readonly results?: ToolResponses;
       /** True if the page has not changed the message since it loaded or submitted it. */
       readonly isRetry?: boolean;
+      /** The IDs of the user messages that the page has loaded, shown or submitted, and does not show now. */
+      readonly removedIds?: readonly string[];
+      /** True if the page is attached, so that it has seen no later message that `removedIds` lacks. */
+      readonly isAttached?: boolean;
+      /** The ID of the first message on the page, unless that is `message`. */
+      readonly firstId?: string;
     }
   | (ToolResponses & {
-      /** Continues an answer that is waiting for the user, has failed or was stopped. */
+      /** Continues the last answer. */
       readonly type: "respond";
+      /** The `textLength` of the message that the user has seen. */
+      readonly textLength?: number;
     })
 );
 
@@ -80,6 +88,10 @@ export type Item =
 export function countSteps({ parts }: UIMessage): number {
   return parts.filter(({ type }, index) => type !== "step-start" && parts[index - 1]?.type === "step-start")
     .length;
+}
+
+export function textLength({ parts }: UIMessage): number {
+  return parts.reduce((sum, part) => sum + (part.type === "text" ? part.text.length : 0), 0);
 }
 
 /** True if a stored entry is the given user message, without changes. */

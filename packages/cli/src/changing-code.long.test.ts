@@ -103,7 +103,7 @@ test("renaming a step, inserting a step and changing a schema pauses no sleeping
     );
   }
   assert.match(await text("deployments", "list"), new RegExp(`${old} +drained +0 `));
-  assert.match(await text("deployments", "since"), /charge-tax +can be deleted/);
+  assert.deepEqual(await json("deployments", "since"), []);
 });
 
 test("runs on an unavailable deployment show in health, metrics and a list until they move to compatible code", async () => {

@@ -2,6 +2,8 @@
 import { ACTION_HELP, ACTION_NAMES } from "@holdfast/protocol";
 
 import type { Command } from "./command.ts";
+import { events, lists, streams } from "./stream-commands.ts";
+import { webhookQueue } from "./webhook-commands.ts";
 
 export type CommandEntry = {
   readonly name: string;
@@ -233,22 +235,6 @@ const state: readonly CommandEntry[] = [
   },
 ];
 
-const streams: readonly CommandEntry[] = [
-  {
-    name: "read",
-    summary: "print the items of a stream as they are written",
-    load: async () => (await import("./commands/streams/read.ts")).read,
-  },
-];
-
-const events: readonly CommandEntry[] = [
-  {
-    name: "send",
-    summary: "send an event to its subscribers and to the invocations that are waiting for it",
-    load: async () => (await import("./commands/events/send.ts")).send,
-  },
-];
-
 const promises: readonly CommandEntry[] = [
   {
     name: "list",
@@ -395,6 +381,11 @@ const subscriptions: readonly CommandEntry[] = [
     load: async () => (await import("./commands/kafka/subscriptions.ts")).describe,
   },
   {
+    name: "update",
+    summary: "change the handler or the options of a subscription",
+    load: async () => (await import("./commands/kafka/subscriptions.ts")).update,
+  },
+  {
     name: "delete",
     summary: "stop reading a topic",
     load: async () => (await import("./commands/kafka/subscriptions.ts")).deleteSubscription,
@@ -519,6 +510,7 @@ export const commandGroups: readonly CommandGroup[] = [
       },
       { name: "jobs", summary: "bulk actions on invocations", subcommands: jobs },
       { name: "state", summary: "state of objects and workflows", subcommands: state },
+      { name: "lists", summary: "lists in the state of objects and workflows", subcommands: lists },
       { name: "promises", summary: "durable promises of workflows", subcommands: promises },
       { name: "streams", summary: "live output of invocations", subcommands: streams },
       { name: "events", summary: "events that start and wake invocations", subcommands: events },
@@ -530,6 +522,7 @@ export const commandGroups: readonly CommandGroup[] = [
       { name: "schedules", summary: "recurring calls", subcommands: schedules },
       { name: "subscriptions", summary: "handlers that consume Kafka topics", subcommands: subscriptions },
       { name: "kafka-clusters", summary: "Kafka brokers and their credentials", subcommands: kafkaClusters },
+      { name: "webhook-queue", summary: "unverified webhook deliveries", subcommands: webhookQueue },
       { name: "tags", summary: "searchable fields of invocation inputs", subcommands: tags },
       { name: "cluster", summary: "servers that share a log", subcommands: cluster },
       {

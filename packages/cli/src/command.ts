@@ -34,6 +34,11 @@ export type ValuesOf<Specs extends OptionSpecs> = {
       : string | undefined;
 };
 
+export type ParsedLine = {
+  readonly options: Readonly<Record<string, boolean | string | undefined | readonly string[]>>;
+  readonly args: readonly string[];
+};
+
 export type ArgumentSpec = {
   readonly name: string;
   readonly help: string;
@@ -105,3 +110,10 @@ export type ConnectionValues = ValuesOf<typeof connectionOptions>;
 export const confirmOption = {
   yes: { type: "boolean", short: "y", help: "skip the confirmation prompt" },
 } as const satisfies OptionSpecs;
+
+/** A row of the command table that has no subcommands of its own. */
+export type Subcommand = {
+  readonly name: string;
+  readonly summary: string;
+  readonly load: () => Promise<Command>;
+};

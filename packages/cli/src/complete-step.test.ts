@@ -79,10 +79,9 @@ test("the step's undo function receives the supplied result, even after a crash"
   assert.deepEqual(undone, [null]);
 });
 
-test("a step that has the same name as the built-in clock step must be named explicitly", async (t) => {
+test("a step that has the same name as the built-in clock step is an ordinary step", async (t) => {
   const { run } = await paused(t, (ctx) => ctx.run("now", down));
-  await assert.rejects(run.act("complete-step", { value: 1 }), /If it is your own step, specify it by name/);
-  await run.act("complete-step", { step: "now", value: 1 });
+  await run.act("complete-step", { value: 1 });
   assert.equal(await run.attach(), 1);
 });
 

@@ -1,13 +1,26 @@
 /** Tests deadlines and failure handlers with a real server, the HTTP client and the CLI. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { createServer } from "node:http";
 import { test } from "node:test";
 
 import { connect } from "@holdfast/client";
-import { aesGcmCodec, fetchHandler, handler, object, serve, service } from "@holdfast/sdk";
+import { decodeMessage, FrameDecoder, FrameWriter } from "@holdfast/protocol";
+import {
+  aesGcmCodec,
+  fetchHandler,
+  handler,
+  object,
+  serve,
+  service,
+  TerminalError,
+  toNodeHandler,
+} from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { QueryHarness } from "../../server/src/query/testing/query-harness.ts";
+import { exportLine, journalsAt, messagesOf } from "./check/journals.ts";
+import { Omission, watchMarks } from "./check/left-out.ts";
 import { runHere } from "./testing/run-here.ts";
 
 async function setUp(t, options = {}) {
@@ -136,6 +149,33 @@ test("an in-flight invocation follows a renamed failure handler, and a removed o
   assert.deepEqual(invokedBy, { kind: "failure", id: ids[1] });
 });
 
+test("the error that a failure handler receives reaches neither interceptors nor an export that omits it", async (t) => {
+  const headers = [];
+  const attempt = (info, next) => {
+    headers.push(...info.headers.values());
+    return next();
+  };
+  const { client, deploy, seen, report } = await setUp(t, { interceptors: [{ attempt }] });
+  const pay = () => {
+    throw new TerminalError("declined", { data: { card: "4111-1111", bank: "acme" } });
+  };
+  const wait = (ctx, failed) => ctx.run("report", () => report(ctx, failed)).then(() => ctx.sleep("1d"));
+  const app = service("app", { onFailure: "wait" }, { pay, wait });
+  await deploy([app]);
+  await client.send(app.pay);
+  await until(() => seen[0]?.failure.data.card === "4111-1111");
+  assert.doesNotMatch(headers.join(), /4111-1111/);
+
+  const [line] = await Array.fromAsync(journalsAt(client, {}));
+  const messages = messagesOf(line).map((message) => new Omission(["card"]).from(message));
+  const onRead = t.mock.fn();
+  watchMarks(messages, onRead);
+  const exported = exportLine(line, messages);
+  assert.match(exported, /acme/);
+  assert.doesNotMatch(exported, /4111-1111/);
+  assert.ok(onRead.mock.callCount() > 0);
+});
+
 test("a failure handler never starts on an SDK that would pass it the bare input", async (t) => {
   const { server, client, deploy, seen, report } = await setUp(t);
   const { invocations } = client.admin;
@@ -165,34 +205,58 @@ test("a failure handler never starts on an SDK that would pass it the bare input
   await until(() => seen[0]?.input === 7);
 });
 
-for (const judges of [true, undefined])
-  test(`a strict invocation is incompatible with an older SDK ${judges ? "with" : "without"} replay checks`, async (t) => {
-    const {
-      server: { engine },
-      client,
-      deploy,
-    } = await setUp(t);
-    const { invocations } = client.admin;
-    const wait = (ctx) => ctx.sleep("1d");
-    const app = service("app", { strict: handler({ cancellation: "strict" }, wait), once: wait });
-    await deploy([app]);
-    const ids = [(await client.send(app.strict)).invocationId, (await client.send(app.once)).invocationId];
-    const rows = () => ids.map((each) => engine.tables.invocations.get(each));
-    await until(() => rows().every(({ status }) => status === "suspended"));
-    const { id, url, manifest } = engine.tables.deployments.get(rows()[0].deployment);
-    const older = { ...manifest, takesFailures: undefined, judges };
-    const options = { metadata: {}, headers: {}, force: true, breaking: false, dryRun: false };
-    await engine.propose({ kind: "register-deployment", id, url, manifest: older, ...options });
-    const report = await client.admin.deployments.check({ deployment: id });
-    assert.deepEqual([report.incompatible, report.compatible], [1, judges ? 1 : 0]);
+/** Rewrites a request to what an SDK without strict cancellation reads: it skips field 151, and field 140 overrides field 3. */
+async function asReadByOlderSdk(request) {
+  const bytes = Buffer.from(await request.arrayBuffer());
+  const field151 = bytes.indexOf("\xba\x09\x06strict", "latin1");
+  if (field151 >= 0) bytes[field151 + 1] = 0x7f;
+  const hasField140 = bytes.includes("strict\xe0\x08", "latin1");
+  const writer = new FrameWriter({ maxBodyBytes: bytes.length });
+  for (const { type, body } of new FrameDecoder({ maxBodyBytes: bytes.length }).push(bytes))
+    writer.appendMessage(1, { ...decodeMessage(type, body), ...(hasField140 && { isTrial: true }) });
+  return new Request(request.url, { method: "POST", headers: request.headers, body: writer.take() });
+}
 
-    for (const each of ids) await invocations.cancel(each);
-    await until(() => rows()[0].status === "paused" && rows()[1].status === "completed");
-    assert.match((await invocations.get(ids[0])).lastFailure.message, /strict cancellation/);
-    await deploy([app]);
-    await invocations.resume(ids[0], { deployment: "latest" });
-    await assert.rejects(client.invocation(ids[0]).attach(), { code: "cancelled" });
+test("the SDK that serves an attempt decides whether a strict invocation continues", async (t) => {
+  const { client, seen } = await setUp(t);
+  const { invocations, deployments } = client.admin;
+  const wait = (ctx) => ctx.sleep("1d");
+  const strict = handler({ cancellation: "strict" }, (ctx) =>
+    wait(ctx).finally(() => ctx.cleanup((c) => c.run("release", () => seen.push("released")))),
+  );
+  const app = service("app", { strict, once: wait });
+  const handle = fetchHandler([app], { log: () => {} });
+  let isOlder = false;
+  const route = toNodeHandler(async (request) => {
+    if (request.method === "POST") return handle(isOlder ? await asReadByOlderSdk(request) : request);
+    // The stored manifest is always that of the older SDK.
+    const response = await handle(request);
+    return Response.json(
+      { ...(await response.json()), takesFailures: undefined },
+      { headers: response.headers },
+    );
   });
+  const endpoint = createServer((request, response) => void route(request, response)).listen(0, "127.0.0.1");
+  t.after(() => endpoint.close().closeAllConnections());
+  await once(endpoint, "listening");
+  await deployments.register({ url: `http://127.0.0.1:${endpoint.address().port}` });
+  const ids = [(await client.send(app.strict)).invocationId, (await client.send(app.once)).invocationId];
+  for (const id of ids) await until(async () => (await invocations.get(id)).status === "suspended");
+  const { deployment } = await invocations.get(ids[0]);
+  assert.equal((await deployments.check({ deployment })).compatible, 2);
+
+  isOlder = true;
+  assert.partialDeepStrictEqual(await deployments.check({ deployment }), { incompatible: 1, compatible: 1 });
+  for (const id of ids) await invocations.cancel(id);
+  await assert.rejects(client.invocation(ids[1]).attach(), { code: "cancelled" });
+  await until(async () => (await invocations.get(ids[0])).lastFailure !== undefined);
+  assert.match((await invocations.get(ids[0])).lastFailure.message, /too old for the strict cancellation/);
+  assert.deepEqual(seen, []);
+
+  isOlder = false;
+  await assert.rejects(client.invocation(ids[0]).attach(), { code: "cancelled" });
+  assert.deepEqual(seen, ["released"]);
+});
 
 test("an endpoint rejects discovery by a server that would ignore its options", async (t) => {
   const warn = t.mock.method(console, "warn", () => {});

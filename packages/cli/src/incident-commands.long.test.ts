@@ -9,7 +9,7 @@ import { createServer } from "node:http2";
 import { test, type TestContext } from "node:test";
 
 import { DAY, HoldfastError, INCIDENT_KINDS } from "@holdfast/protocol";
-import { handler, object, serve, service, TerminalError, workflow } from "@holdfast/sdk";
+import { event, handler, object, serve, service, TerminalError, workflow } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 import * as restate from "@restatedev/restate-sdk";
 import { z } from "zod";
@@ -19,8 +19,8 @@ import { WatchHarness } from "../../server/src/incidents/testing/watch-harness.t
 import { runHere } from "./testing/run-here.ts";
 
 const AWKWARD = `-it's "$HOME" \`pwd\` * !x ;\\ é`;
-/** These need Restate's SDK or hours of history, and have their own tests below. */
-const RAISED_SEPARATELY = new Set(["deadlock", "disk"]);
+/** These need Restate's SDK, hours of history or a series of releases, and have their own tests below. */
+const RAISED_SEPARATELY = new Set(["deadlock", "disk", "missed-events"]);
 const SCOPE = "-acme";
 const tags = (customer: string) => ({ customer });
 const repeat = (count: number, send: (n: number) => Promise<unknown>) =>
@@ -142,7 +142,8 @@ test("every command of every kind of incident works, and none repeats a side eff
   const gateway = { isDown: false };
   const { harness, held, old } = await badMorning(t, charged, gateway);
   harness.away.add(old);
-  const { open } = await harness.after(17);
+  const report = await harness.after(17);
+  const open = [...report.open, ...report.failed];
   assert.deepEqual(
     new Set(open.map(({ kind }) => kind)),
     new Set(INCIDENT_KINDS).difference(RAISED_SEPARATELY),
@@ -244,6 +245,29 @@ test("the plan that a broken release suggests moves its calls to the healthy one
   assert.equal((await shell(review.replace("--dry-run", "--reason broken"))).code, 0);
   await until(() => charged.length === 10, "all calls are charged");
   assert.equal(new Set(charged).size, 10);
+});
+
+test("the command for missed events delivers each of them once", async (t) => {
+  const paid = event<number>("paid");
+  const granted: number[] = [];
+  const credits = (options) => [
+    service("credits", {
+      grant: handler(options, (ctx, n: number) => ctx.run("grant", () => void granted.push(n))),
+    }),
+  ];
+  const harness = await WatchHarness.start(t, credits({ on: paid }));
+  await harness.release("dropped", credits({}));
+  await repeat(2, (n) => harness.past.client.emit(paid, n));
+  await harness.release("restored", credits({ on: paid }));
+  await harness.past.client.emit(paid, 2);
+  await harness.after(6);
+
+  assert.match(await followAdvice(t, harness, "missed-events"), /^holdfast events redeliver /);
+  assert.deepEqual(await harness.kindsAfter(15), []);
+  assert.deepEqual(
+    granted.toSorted((a, b) => a - b),
+    [0, 1, 2],
+  );
 });
 
 test("the command of a disk that is filling up works", async (t) => {

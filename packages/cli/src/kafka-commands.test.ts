@@ -12,7 +12,7 @@ it("kafka-clusters and subscriptions create, show and delete", async (t) => {
   const folder = new TemporaryDirectory();
   const server = await startServer({
     config: loadConfig({ arguments: { data: folder.file("data"), "ingress.port": 0, "admin.port": 0 } }),
-    services: [service("mail", { send: async () => {} })],
+    services: [service("mail", { send: async () => {}, post: async () => {} })],
     onWarning: () => {},
   });
   t.after(() => server.close().then(() => folder[Symbol.dispose]()));
@@ -45,6 +45,11 @@ it("kafka-clusters and subscriptions create, show and delete", async (t) => {
   );
   assert.match(await text("subscriptions", "describe", id), /Last error .*ECONNREFUSED/);
   assert.match((await run("kafka-clusters", "delete", "main")).stderr, new RegExp(`${id} uses the cluster`));
+  assert.equal(
+    await text("subscriptions", "update", id, "holdfast.ordered=true", "--sink", "mail/post"),
+    `${id} sends kafka://main/orders to service://mail/post\n`,
+  );
+  assert.match(await text("subscriptions", "describe", id), /Option: holdfast\.ordered=true/);
   const described = await text("subscriptions", "describe", id);
   const deleted = await run("subscriptions", "delete", id);
   for (const output of [stdout, described, deleted.stdout])

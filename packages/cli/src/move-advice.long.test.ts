@@ -89,7 +89,8 @@ for (const [status, retry] of [
   test(`a ${status} call whose handler a rollback removed continues on the next release that has it`, async (t) => {
     const op = await Operator.start(t, [object("wallet", { retry }, { topup })]);
     const wallet = object("wallet", { retry }, { topup, payout });
-    await op.deploy([wallet]);
+    const later = await op.deploy([wallet]);
+    await later.close();
     await op.text("services", "pause", "wallet", "--because", "test");
     const { invocationId: first } = await op.client.send(wallet.payout, "ada");
     const { invocationId: second } = await op.client.send(wallet.payout, "ada");

@@ -2,12 +2,14 @@
 import { parseArgs } from "node:util";
 
 import { usageError } from "./cli-error.ts";
-import { aliasOf, globalOptions, type Command, type OptionSpec, type OptionSpecs } from "./command.ts";
-
-export type ParsedLine = {
-  readonly options: Readonly<Record<string, boolean | string | undefined | readonly string[]>>;
-  readonly args: readonly string[];
-};
+import {
+  aliasOf,
+  globalOptions,
+  type Command,
+  type OptionSpec,
+  type OptionSpecs,
+  type ParsedLine,
+} from "./command.ts";
 
 type Token = ReturnType<typeof tokensOf>[number];
 

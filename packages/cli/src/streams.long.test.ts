@@ -19,6 +19,8 @@ const chat = object("chat", {
 const [flooded, printed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
 let executions = 0;
 const jobs = service("jobs", {
+  log: async (ctx: Context, { name, scope }: { name: string; scope: string }) =>
+    ctx.stream(name, { scope, retention: "30d" }).write("line"),
   wait: async (ctx: Context) => {
     ctx.emit(event("asked"), "secret", { key: "k", id: "e1" });
     return await ctx.waitFor(event("asked"), "k");
@@ -41,7 +43,12 @@ const jobs = service("jobs", {
 });
 const harness = await CommandHarness.open([chat, jobs]);
 const { text, json, lines, refused } = harness.commands;
-const { admin } = harness.client;
+let { admin } = harness.client;
+async function crashAndRestart(): Promise<void> {
+  await harness.server.kill();
+  await harness.start(harness.data);
+  ({ admin } = harness.client);
+}
 const listsOf = async (key: string) => (await admin.state.get("chat", key)).lists;
 
 describe("lists", () => {
@@ -57,11 +64,48 @@ describe("lists", () => {
     assert.deepEqual(await harness.client.call(chat.history, "ada"), ["a", "b"]);
     const [read] = (await admin.invocations.list({ handler: "history" })).items;
     await text("state", "clear", "chat/ada", "--yes");
-    await harness.server.kill();
-    await harness.start(harness.data);
+    await crashAndRestart();
     assert.equal((await json("state", "get", "chat/ada")).lists, undefined);
     assert.match(await text("invocations", "describe", read.id), /items 1 to 2 of 2/);
     assert.match(await text("invocations", "describe", read.id, "--entry", "2"), /"a",\s*"b"/);
+  });
+});
+
+describe("one list", () => {
+  it("can be found, read and deleted by its name", async () => {
+    for (const key of ["eve", "eva"]) {
+      for (const word of ["a", "b"]) await harness.client.call(chat.say, key, word);
+      await until(async () => (await listsOf(key))?.[0].length === 2);
+    }
+    await harness.client.call(chat.rename, "eve", "Plans");
+    assert.match(await text("lists", "list", "--prefix", "ev"), /chat\/eva +history +2[^]*chat\/eve/);
+    const items = await lines("lists", "read", "chat/eve", "history", "--from", "1");
+    assert.deepEqual(items, [{ index: 1, value: { bytes: 3, json: "b" } }]);
+    await text("lists", "delete", "chat/eve", "history", "--yes");
+    assert.deepEqual((await admin.state.get("chat", "eve")).entries, { title: "Plans" });
+    assert.equal((await admin.audit()).items[0].action, "delete list");
+    await text("state", "clear", "chat/eva", "history");
+    await crashAndRestart();
+    assert.deepEqual(await lines("lists", "list", "chat", "--prefix", "ev"), []);
+    await assert.rejects(admin.lists.delete({ service: "chat", key: "eve", name: "history" }), {
+      code: "list-not-found",
+    });
+  });
+});
+
+describe("deleting streams", () => {
+  it("selects them by name or prefix, within one scope unless told otherwise", async () => {
+    for (const scope of ["", "a", "b"])
+      for (const name of ["log/1", "log/2", "other"]) await harness.client.call(jobs.log, { name, scope });
+    const left = async () =>
+      (await lines("streams", "list")).map(({ scope = "", name }) => `${scope}:${name}`);
+    assert.match(await text("streams", "list", "--scope", "a"), /log\/1 +a +2 .* 30d/);
+    assert.deepEqual(await json("streams", "delete", "log/1", "missing", "-y"), { deleted: 1, writers: 0 });
+    assert.equal((await admin.audit()).items[0].target, "log/1");
+    assert.equal((await json("streams", "delete", "--prefix", "log/", "-y")).deleted, 1);
+    assert.equal((await json("streams", "delete", "other", "--scope", "b", "-y")).deleted, 1);
+    assert.equal((await json("streams", "delete", "--prefix", "log/", "--all-scopes", "-y")).deleted, 4);
+    assert.deepEqual(await left(), [":other", "a:other"]);
   });
 });
 

@@ -9,7 +9,7 @@ import { z } from "zod";
 import { Operator } from "./testing/operator.ts";
 
 const COMMAND =
-  /holdfast((?: [a-z-]+){2}(?: (?:inv_\w+|dp_\w+|<\w+>|URL|TEXT|shop|--status \S+|--[a-z-]+|latest))*)/g;
+  /holdfast((?: [a-z-]+){2}(?: (?:inv_\w+|dp_\w+|<\w+>|URL|TEXT|shop|failed|--status \S+|--[a-z-]+|latest))*)/g;
 const CHANGES = /holdfast (invocations|deployments) (?!list|describe)/;
 const ONCE = { retry: { attempts: 1 }, inactivityTimeout: "10ms" };
 
@@ -25,6 +25,8 @@ const shopOf = (step = "a", spec = {}) =>
         await ctx.run("first card", refuse).catch(() => ctx.run("second card", () => 1));
         throw new TerminalError("no");
       }
+      if (input === "once")
+        await ctx.run("wire", () => Promise.reject(new Error("lost")), { atMostOnce: true });
       if (input === "sleep") await ctx.sleep("1d");
     }),
   });
@@ -49,7 +51,12 @@ const refusal = (code, input, status, [action, ...more], after, values = {}) => 
   code,
   async reach(op) {
     const id = await sent(op, input, status, status === "scheduled" ? { delay: "1d" } : {});
-    return { id, after, values, text: await hintOf(op, code, "invocations", action, id, ...more) };
+    return {
+      id,
+      after,
+      values: { id, ...values },
+      text: await hintOf(op, code, "invocations", action, id, ...more),
+    };
   },
 });
 
@@ -81,6 +88,18 @@ const CASES = [
     json: "1",
   }),
   refusal("restart-unsafe", "unsafe", "completed", ["restart", "--from", "failed"], "completed", { n: "3" }),
+  {
+    code: "step-outcome-unknown",
+    async reach(op) {
+      const id = await sent(op, "once", "completed");
+      return {
+        id,
+        after: "completed",
+        values: { id, step: "wire", outcome: "done" },
+        text: errorCatalogue[this.code].hint,
+      };
+    },
+  },
   ...[0, 1].map((which) => ({
     code: "invocation-not-completed",
     async reach(op) {

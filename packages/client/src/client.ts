@@ -28,6 +28,7 @@ import {
   type QueueOptions,
   type IngressHealth,
   type OutputOfRef,
+  type QueuedResponse,
   type SendResponse,
   type OptionNames,
   warnOfWorkflowReplace,
@@ -37,7 +38,7 @@ import { defaultFetch } from "#default-fetch";
 
 import { addressOf, callPath, limitHeader } from "./address.ts";
 import { AdminClient } from "./admin/admin-client.ts";
-import { validated } from "./errors.ts";
+import { deliveryQueued, validated } from "./errors.ts";
 import { emitEvent, emitEvents } from "./events.ts";
 import { InvocationHandle, WorkflowHandle } from "./invocation-handle.ts";
 import {
@@ -195,10 +196,14 @@ export class Client {
     const { segments, input, options } = addressOf<SendOptions>(handler, args);
     warnOfUnknownOptions(options, SEND_OPTIONS, "send");
     warnOfWorkflowReplace(handler, options);
-    const response = await this.#transport.json<SendResponse>(callPath("send", segments, options), {
-      ...requestOf(this.#transport, handler, input, options),
-      query: { delay: durationOption(options?.delay) },
-    });
+    const response = await this.#transport.json<SendResponse | QueuedResponse>(
+      callPath("send", segments, options),
+      {
+        ...requestOf(this.#transport, handler, input, options),
+        query: { delay: durationOption(options?.delay) },
+      },
+    );
+    if (response.status === "Queued") throw deliveryQueued(response);
     return new InvocationHandle(this.#transport, this.admin, response);
   }
 

@@ -165,3 +165,17 @@ export function validated<Value>(read: () => Value): Value {
     return asClientError(error);
   }
 }
+
+/** A queued webhook delivery has no invocation yet, so `send` cannot return a handle. */
+export function deliveryQueued({ deliveryId }: { readonly deliveryId: string }): HoldfastClientError {
+  return new HoldfastClientError(
+    `The server queued the delivery as ${deliveryId}, and will verify it later`,
+    {
+      code: "delivery-queued",
+      status: 202,
+      hint: "Do not send the delivery again. To follow it, run: holdfast webhook-queue list",
+      source: "client",
+      details: { deliveryId },
+    },
+  );
+}

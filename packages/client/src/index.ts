@@ -22,6 +22,7 @@ export type { Change, ChangeOptions } from "./admin/changes.ts";
 export { InvocationAdmin, type FailureOptions, type ListOptions } from "./admin/invocation-admin.ts";
 export { LimitRuleAdmin } from "./admin/limit-rule-admin.ts";
 export { StateAdmin } from "./admin/state-admin.ts";
+export { ListAdmin, StreamAdmin } from "./admin/stream-admin.ts";
 export { StreamItems } from "@holdfast/protocol";
 export type {
   CancelStreamOptions,
@@ -69,7 +70,10 @@ export type {
   InvocationAction,
   InvocationActionRequest,
   InvocationActionResponse,
+  RestartChoices,
   RestartPlan,
+  RestartQuestion,
+  RestartQuestionCount,
   RestartStep,
   InvocationCounts,
   InvocationDetail,
@@ -83,6 +87,12 @@ export type {
   LimitRuleUse,
   ObjectInfo,
   ObjectList,
+  DeleteStreamsResponse,
+  ListFilter,
+  ListInfo,
+  ListItem,
+  StreamFilter,
+  StreamInfo,
   OpenDecision,
   Page,
   PromiseInfo,
@@ -93,6 +103,12 @@ export type {
   Role,
   BackfillRequest,
   BackfillResponse,
+  DeletedEvents,
+  DeleteEventsRequest,
+  EventFilter,
+  EventInfo,
+  RedeliveredEvents,
+  RedeliverEventsRequest,
   DeletedSubscription,
   ScheduleFilter,
   ScheduleInfo,
@@ -100,9 +116,13 @@ export type {
   Schedules,
   ScheduleTime,
   KafkaClusterInfo,
+  QueuedDelivery,
+  WebhookQueueChange,
+  WebhookQueueFilter,
   SubscriptionDetail,
   SubscriptionInfo,
   SubscriptionRequest,
+  SubscriptionUpdate,
   Subscriptions,
   SearchResult,
   SearchResults,

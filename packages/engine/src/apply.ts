@@ -11,6 +11,7 @@ import { applyAttemptMessages } from "./records/attempt-messages/attempt-message
 import { changeSchedule } from "./records/change-schedule.ts";
 import { completePromiseFromOutside } from "./records/complete-promise.ts";
 import { changeConfiguration } from "./records/configuration.ts";
+import { deleteEvents, forgetEvents } from "./records/delete-events.ts";
 import { emitEvent } from "./records/emit-event.ts";
 import { startEngine } from "./records/engine-started.ts";
 import { expireInvocations } from "./records/expire.ts";
@@ -19,14 +20,17 @@ import { keepDocuments } from "./records/keep-documents.ts";
 import { moveInvocation } from "./records/move.ts";
 import { patchState } from "./records/patch-state.ts";
 import { receive } from "./records/receive.ts";
+import { redeliverEvent } from "./records/redeliver-event.ts";
 import { applyRestartSlice } from "./records/restart-slice.ts";
 import { fireSchedules } from "./records/schedules-due.ts";
 import { sendSignal } from "./records/signal.ts";
 import { fireTimers } from "./records/timers-fired.ts";
+import { trimStreams } from "./records/trim-streams.ts";
 import { watchBacklog } from "./rules/backlog-drain.ts";
 import { followDeclaredSchedules } from "./rules/declared-schedules.ts";
 import type { Fold, FoldWatcher } from "./rules/fold.ts";
 import { countRunning, watchPermits } from "./rules/limit-reports.ts";
+import { followSubscribers } from "./rules/lost-subscriptions.ts";
 import { budgetOf } from "./rules/slices.ts";
 import type { Tables } from "./tables/tables.ts";
 
@@ -61,9 +65,10 @@ export class Partition {
     fold.budget = budgetOf(this.tables.settings);
     if (fold.at > this.tables.meta.now) this.tables.editMeta().now = fold.at;
     this.tables.begin();
-    const { services } = this.tables;
+    const { services, subscribers } = this.tables;
     const outcome = applyBody(fold, record.body);
     if (this.tables.services !== services) followDeclaredSchedules(fold);
+    if (this.tables.subscribers !== subscribers) followSubscribers(this.tables, subscribers);
     if (record.documents !== undefined && outcome.ok && outcome.detail?.unchanged !== true)
       keepDocuments(this.tables, record.documents);
     watchBacklog(fold);
@@ -93,6 +98,8 @@ function applyBody(fold: Fold, body: RecordBody): Outcome {
       return completePromiseFromOutside(fold, body);
     case "expire":
       return expireInvocations(fold, body);
+    case "trim-streams":
+      return trimStreams(fold, body);
     case "receive":
       return receive(fold, body);
     case "set-placement":
@@ -114,6 +121,12 @@ function applyBody(fold: Fold, body: RecordBody): Outcome {
       return applyRestartSlice(fold, body);
     case "emit-event":
       return emitEvent(fold, body);
+    case "delete-events":
+      return deleteEvents(fold, body);
+    case "forget-events":
+      return forgetEvents(fold, body);
+    case "redeliver-event":
+      return redeliverEvent(fold, body);
     case "keep-documents":
       return OK;
     default:

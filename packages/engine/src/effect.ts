@@ -104,7 +104,7 @@ export type OutcomeDetail = {
   readonly result?: Result;
   /** emit-event: the subscribers. The id is "" for a handler that takes batches. */
   readonly started?: readonly Recipient[];
-  /** expire: the number of invocations removed. */
+  /** expire: the number of invocations removed. trim-streams: the number of streams. */
   readonly removed?: number;
   /**
    * `pending` means that a cancellation was sent to a running handler and takes effect later, or that a `receive` record

@@ -39,12 +39,42 @@ export type EventRow = {
   readonly origin?: Origin;
 };
 
+/** An event in its topic. */
+export type RetainedEventRow = EventRow & EventStatus;
+
+export type EventStatus = {
+  /** The handlers that the event was delivered to, as "service/handler". Only in the coordinator, from the eighth edition on. */
+  recipients?: readonly string[];
+  /** Set while the event counts in `LostSubscription.missed`. */
+  isMissed?: true;
+  /** A deleted event has no payload and no wait sees it. Until it expires, it still identifies duplicates and cancels. */
+  isDeleted?: true;
+};
+
+/** Identifies an event by its position and by the key of the topic or batch that contains it. */
+export type EventPointer = readonly [row: string, position: number];
+
+/** An event name from which a release removed the last subscriber. See `rules/lost-subscriptions.ts`. */
+export type LostSubscription = {
+  readonly name: string;
+  /** The former subscribers, as "service/handler". */
+  subscribers: readonly string[];
+  /** The number of retained events that started no handler and have not been redelivered to all subscribers. */
+  missed: number;
+  /** The time at which `missed` last rose from 0. */
+  since: number;
+  /** True if further events without a subscriber count as missed. */
+  isCounting: boolean;
+};
+
 export type TopicRow = {
   /** Unique in the partition. The keys of the topic's events and waiters contain it. */
   readonly id: number;
   /** The retained events have the offsets first <= n < next. */
   first: number;
   next: number;
+  /** All events before this offset are deleted. */
+  deletedBefore?: number;
   /**
    * The waiters have the sequence numbers head <= n < tail, with gaps for invocations that have completed. The event of each
    * waiter before `due` has arrived.
@@ -56,6 +86,9 @@ export type TopicRow = {
   /** True while a timer for the next slice of deliveries exists. */
   isDelivering: boolean;
 };
+
+/** The newest expired event of a topic. The server removes the row when no invocation from before `expiredAt` can still wait. */
+export type ExpiredEventRow = { position: number; expiredAt: number };
 
 /** An invocation that is waiting for the event at `offset`. */
 export type EventWaiterRow = {
@@ -115,6 +148,8 @@ export type EventLogRow = {
   cancelClock?: CancelClock;
   /** The partitions that have not been sent the current `cancelClock`. */
   clockUnsentTo?: readonly number[];
+  /** Maintained by the coordinator. Absent if empty. */
+  lostSubscriptions?: LostSubscription[];
 };
 
 type EventFields = { readonly event: Omit<NewEvent, "value">; readonly bytes: Uint8Array };
@@ -125,5 +160,6 @@ export type EmitMessage = EventFields & { readonly kind: "emit"; readonly starts
 export type EventMessage =
   | EmitMessage
   | (EventFields & { readonly kind: "event"; readonly position: number })
+  | { readonly kind: "delete-events"; readonly events: readonly EventPointer[] }
   | { readonly kind: "cancel-clock"; readonly clock: CancelClock }
   | { readonly kind: "event-pressure"; readonly isBusy: boolean };

@@ -22,20 +22,39 @@ export type {
   SetTimerEffect,
   StartAttemptEffect,
 } from "./effect.ts";
-export { fingerprintOf, heirOf, isAbortedRestart, keptKeysOf, restartOf } from "./rules/identity.ts";
+export {
+  fingerprintOf,
+  neutralFingerprintOf,
+  ownIdsOf,
+  heirOf,
+  isAbortedRestart,
+  keptKeysOf,
+  restartOf,
+  successorOf,
+} from "./rules/identity.ts";
+export { refuseOutcomes } from "./records/record-outcome.ts";
 export { NEXT_RUN_PROMISE, reservationOf } from "./rules/next-run.ts";
+export { changedState, digestOf, digestOfKeys } from "./rules/expected-state.ts";
+export type { ExpectedState, InheritedState, KeptWrite } from "./inheritance-rows.ts";
 export { hashBytes, hashText, randomSeedOf } from "./hash.ts";
 export { cacheDigest, digestInput, type DigestRequest, type InputDigest } from "./rules/input-digest.ts";
 export { hashJson, isHashOf } from "./json-hash.ts";
-export { defaultFoldSettings, EVENTS_MAX, LIMIT_RULES_MAX, type FoldSettings } from "./limits.ts";
+export {
+  defaultFoldSettings,
+  EVENTS_MAX,
+  LIMIT_RULES_MAX,
+  RETENTION_NAMES,
+  type FoldSettings,
+} from "./limits.ts";
 export { Partition, type Applied } from "./apply.ts";
 export { holdsCancel, isCancel } from "./rules/cancel-signal.ts";
 export { failuresIn } from "./rules/step-cause.ts";
-export { openSteps } from "./rules/journal-limits.ts";
+export { isUndoing, isUndoOf, openSteps } from "./rules/journal-limits.ts";
 export { ENGINE_CRASHED, ENGINE_RESTARTED } from "./rules/attempt-end.ts";
 export { declaredPromises } from "./records/complete-promise.ts";
 export { failureHandlerId, isUnsupportedFailureHandler } from "./rules/failure-handlers.ts";
-export { endedByRequest, hasTimedOut } from "./rules/ended-by-request.ts";
+export { endedByRequest, hasFailedPermanently, hasTimedOut } from "./rules/ended-by-request.ts";
+export { hasReleasedKey } from "./rules/failure-retention.ts";
 export {
   failureGroupOf,
   failureSeen,
@@ -52,7 +71,7 @@ export { groupKeyOf } from "./rules/call-groups.ts";
 export { isAnyWaitingForSlot, isMetered, pausesOf, slotsOf } from "./rules/limit-buckets.ts";
 export { isInBacklog, nextRetryOf, waitingForCapacity } from "./rules/backlog.ts";
 export { DEPLOYMENT_BUSY, DEPLOYMENT_UNAVAILABLE, SESSION_CLOSED, throttleOf } from "./rules/breaker.ts";
-export { isUnreached } from "./rules/unreached.ts";
+export { isUnreached, START_REJECTED } from "./rules/unreached.ts";
 export { pendingCounts } from "./rules/limit-reports.ts";
 export type { CountRunningRecord } from "./permit-rows.ts";
 export { limitWaitOf, type LimitWait } from "./rules/limit-places.ts";
@@ -160,16 +179,34 @@ export type {
 export { hasTags, splitTag, tagOf, type Tags, type TagValues } from "@holdfast/protocol";
 export { budgetOf } from "./rules/slices.ts";
 export type { CancelKey, Cutoff } from "./cancel-key.ts";
-export type { Predecessor, NewEvent, Recipient } from "./event-rows.ts";
+export type { BatchRow, Predecessor, NewEvent, Recipient } from "./event-rows.ts";
+export { eventInput } from "./rules/event-starts.ts";
 export type { StreamWrittenEffect } from "./effect.ts";
 export type { EmitEventRecord } from "./record.ts";
-export { listsOf, replayBytes, withListItems } from "./rules/lists.ts";
+export { retainedEvent, type EventReader } from "./rules/event-waits.ts";
+export { listsOf, readListItems, replayBytes, withListItems } from "./rules/lists.ts";
 export { eventIdKey } from "./tables/event-tables.ts";
 export { placeOfStream, remoteOwnerOfStream, writtenStream } from "./rules/remote-streams.ts";
-export { streamOutcome } from "./rules/streams.ts";
+export { isEvictable, isOverdue, streamOutcome } from "./rules/streams.ts";
+export type { TrimStreamsRecord } from "./record.ts";
 export { pageEntries } from "./page-row.ts";
-export type { SequenceEntry, StreamRow, WrittenStream } from "./sequence-rows.ts";
-export { splitTopicKey } from "./tables/event-tables.ts";
+export type { ListRow, SequenceEntry, StreamRow, WrittenStream } from "./sequence-rows.ts";
+export {
+  eventKey,
+  EXPIRED_EVENTS,
+  POSITIONS_PER_MS,
+  splitTopicKey,
+  topicKey,
+} from "./tables/event-tables.ts";
+export type {
+  EventPointer,
+  ExpiredEventRow,
+  LostSubscription,
+  RetainedEventRow,
+  TopicName,
+} from "./event-rows.ts";
+export { hasReceived, knownRecipients } from "./records/redeliver-event.ts";
+export { offsetAfter } from "./rules/event-topics.ts";
 export { firstOffset, splitStreamKey, streamKey } from "./tables/sequence-tables.ts";
 export { decodePartitionMessage, sentAtOf } from "./codec/partition-codec.ts";
 export type { SendMessagesEffect } from "./effect.ts";
@@ -192,3 +229,5 @@ export { placeOfCall } from "./rules/call-placement.ts";
 export { aliasKey } from "./tables/partition-tables.ts";
 export { refuseUnconfirmed } from "./rules/late-replies.ts";
 export { isWaitingForCallees } from "./rules/ending-state.ts";
+export { breakingChangesOf } from "./records/register-deployment.ts";
+export { subscribersOf } from "./tables/subscribers.ts";

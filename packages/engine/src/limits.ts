@@ -5,9 +5,18 @@
  */
 import { eachDuration, type HandlerDurations, type RetryPolicy } from "@holdfast/protocol";
 
+export const RETENTION_NAMES = [
+  "journalRetentionMs",
+  "idempotencyRetentionMs",
+  "workflowRetentionMs",
+] as const;
+export type RetentionName = (typeof RETENTION_NAMES)[number];
+
 /** The durations and the retry policy are defaults, used if neither the handler nor the service sets its own. */
 export type FoldSettings = HandlerDurations & {
   readonly retryPolicy: RetryPolicy;
+  /** The retention periods that the operator has set, even if to their default values. See `rules/failure-retention.ts`. */
+  readonly explicitRetentions?: readonly RetentionName[];
   /**
    * The maximum number of entries in a journal. Exceeding it pauses the invocation, because replays would keep getting
    * slower.
@@ -133,7 +142,10 @@ const SIXTH_EDITION = 6;
  */
 const SEVENTH_EDITION = 7;
 
-/** The eighth edition adds the rules for stopping work, which `docs/reference/stopping.md` specifies. */
+/**
+ * The eighth edition adds the rules for stopping work, which `docs/reference/stopping.md` specifies. It also retains failures
+ * longer (`rules/failure-retention.ts`) and marks those that no handler received (`rules/unhandled-failures.ts`).
+ */
 const EIGHTH_EDITION = 8;
 
 export function isSecondEdition({ edition = 1 }: Partial<FoldSettings>): boolean {
@@ -176,6 +188,7 @@ export const defaultFoldSettings: Required<FoldSettings> = {
     onMaxAttempts: "pause",
   },
   ...eachDuration(({ defaultMs }) => defaultMs),
+  explicitRetentions: [],
   journalEntriesMax: 1_000_000,
   journalBytesMax: 1024 * 1024 * 1024,
   stateValueBytesMax: 32 * 1024 * 1024,
@@ -190,6 +203,9 @@ export const defaultFoldSettings: Required<FoldSettings> = {
   restateVersionMax: 7,
   edition: EIGHTH_EDITION,
 };
+
+/** How long a failure stays restartable if no retention period is set. Stored logs depend on this value. */
+export const FAILURE_RETENTION_MS = 7 * 24 * 3_600_000;
 
 /**
  * How long to extend the retention of an expired invocation whose awakeables are still forwarded to its restart. The

@@ -2,9 +2,16 @@
  * The records of a partition's log, which are the only way to change its state. Each record carries the time at which it was
  * proposed and every id that it introduces. Applying it requires no clock, random numbers or I/O.
  */
-import type { EndpointManifest, InvocationAction, Message, Result } from "@holdfast/protocol";
+import type {
+  EndpointManifest,
+  InvocationAction,
+  KnownOutcome,
+  Message,
+  RestartChoices,
+  Result,
+} from "@holdfast/protocol";
 
-import type { NewEvent, Recipient } from "./event-rows.ts";
+import type { EventPointer, NewEvent, Recipient } from "./event-rows.ts";
 import type { FoldSettings } from "./limits.ts";
 import type { ReceiveRecord, SetPlacementRecord } from "./partition-rows.ts";
 import type { CountRunningRecord } from "./permit-rows.ts";
@@ -69,7 +76,7 @@ export type AttemptMessagesRecord = {
   readonly messages: readonly SessionMessage[];
   /**
    * Ids for the invocations that the Call and OneWayCall commands in `messages` create, in order. An EmitEvent command has its
-   * `Recipient` list as JSON in the place of an id.
+   * `Recipient` list as JSON in the place of an id, and an Error has the list of ids for its `invalidEvents`.
    */
   readonly childIds: readonly string[];
 };
@@ -125,6 +132,7 @@ export type ActionFieldTypes = {
   /** The completion id of one of the invocation's commands. */
   readonly completion: number;
   readonly result: Result;
+  readonly outcome: KnownOutcome;
 };
 
 type ActionLayout = {
@@ -156,6 +164,12 @@ export const ACTION_RECORDS = {
     fields: { completionId: "completion", result: "result", staysPaused: "flag" },
   },
   "abandon-calls": { action: "abandon-calls", code: 32, fields: {} },
+  // Only a result of the kind "value" is stored, and only for the outcome "done".
+  "record-outcome": {
+    action: "record-outcome",
+    code: 33,
+    fields: { command: "count", outcome: "outcome", result: "result" },
+  },
 } as const satisfies Readonly<Record<string, ActionLayout>> & {
   readonly [Kind in OtherRecord["kind"]]?: "another record has this kind: choose another name";
 };
@@ -220,6 +234,8 @@ export type CarryOver = {
    */
   readonly callees: ReadonlyArray<readonly [old: string, restarted: string]>;
   readonly inherited: Inheritance;
+  /** If set, the signals after the last kept command are kept too, unless they are in `dropped`. */
+  readonly keepsSignals?: true;
 };
 
 /** One slice of a large restart. It is applied entirely or not at all. See `records/restart-slice.ts`. */
@@ -246,6 +262,8 @@ export type RestartPreconditions = {
   readonly restart: string;
   /** Absent if the plan does not depend on the object's state. */
   readonly stateVersion?: number;
+  /** The original invocation's `extras.outcomesVersion` when its journal was read. Absent if it had none. */
+  readonly outcomesVersion?: number | undefined;
   readonly needsLock: boolean;
 };
 
@@ -254,6 +272,8 @@ export type SlicedPlan = {
   readonly calls: readonly number[];
   /** True if the callees restart from all failed steps. */
   readonly takesAll: boolean;
+  /** The operator's answers, which also apply to the callees. */
+  readonly choices?: RestartChoices;
   /** The signal indexes in the kept journal. A duplicate is ignored even if it arrives before its original is copied. */
   readonly signals: readonly number[];
 };
@@ -278,6 +298,18 @@ export type ExpireRecord = {
   readonly budget: boolean;
 };
 
+/** Removes entries of streams ahead of their timers. */
+export type TrimStreamsRecord = {
+  readonly kind: "trim-streams";
+  readonly keys: readonly string[];
+  /**
+   * - "operator" removes all entries.
+   * - "budget" does the same, but skips a stream that has its own retention period or an in-flight writer.
+   * - "retention" removes the entries that exceed the current limits, which may be lower than when the timer was set.
+   */
+  readonly cause: "operator" | "budget" | "retention";
+};
+
 export type RegisterDeploymentRecord = {
   readonly kind: "register-deployment";
   readonly id: string;
@@ -295,6 +327,8 @@ export type RegisterDeploymentRecord = {
 /** The release options of a registration. Stored as one JSON object. */
 export type ReleaseRequest = {
   readonly label?: string;
+  /** See `StoredRelease`. */
+  readonly checksCalls?: true;
   /** Set if the request switches back to code that is already registered. Otherwise a forced registration counts as new code. */
   readonly intent?: "activation" | "rollback";
   /** The services whose new calls are routed to the deployment. Defaults to all of its services. */
@@ -363,6 +397,8 @@ export type PatchStateRecord = {
   readonly entries: ReadonlyArray<readonly [key: string, value: Uint8Array]>;
   /** If set, the key's lists are deleted too. */
   readonly clearsLists?: true;
+  /** The names of individual lists to delete. */
+  readonly removedLists?: readonly string[];
   /**
    * The same entries as a map, which the proposer can build in slices. It is not stored. The state machine takes ownership of
    * the map, so a record that has one must be applied only once.
@@ -404,6 +440,24 @@ export type EmitEventRecord = {
   readonly recipients: readonly Recipient[];
 };
 
+/** Deletes retained events, and removes events from open batches. Events that no longer exist are ignored. */
+export type DeleteEventsRecord = {
+  readonly kind: "delete-events";
+  readonly events: readonly EventPointer[];
+  readonly batched: readonly EventPointer[];
+};
+
+/** Removes the markers of expired events in this partition, unless a later event has replaced them. */
+export type ForgetEventsRecord = { readonly kind: "forget-events"; readonly events: readonly EventPointer[] };
+
+/** Starts one subscriber for a retained event. Unless `again` is set, the event must be known not to have reached it. */
+export type RedeliverEventRecord = {
+  readonly kind: "redeliver-event";
+  readonly event: EventPointer;
+  readonly recipient: Recipient;
+  readonly again: boolean;
+};
+
 /** The records that every partition applies. See `records/configuration.ts`. */
 export type ConfigurationRecord =
   | RegisterDeploymentRecord
@@ -437,6 +491,7 @@ type OtherRecord =
   | SignalRecord
   | CompletePromiseRecord
   | ExpireRecord
+  | TrimStreamsRecord
   | ConfigurationRecord
   | PatchStateRecord
   | ReceiveRecord
@@ -447,6 +502,9 @@ type OtherRecord =
   | SchedulesDueRecord
   | RestartSliceRecord
   | EmitEventRecord
+  | DeleteEventsRecord
+  | ForgetEventsRecord
+  | RedeliverEventRecord
   | KeepDocumentsRecord;
 
 /** A small string that the engine stores by key on behalf of the server. `undefined` removes it. */

@@ -43,6 +43,8 @@ export type StoredRelease = {
   readonly label?: string;
   /** The name that the SDK reported at registration. */
   readonly reported?: string;
+  /** Set if the release was registered with a replay check. Only then may delayed and queued calls be replayed against it. */
+  readonly checksCalls?: true;
   /**
    * Set if the release was derived from a deployment registered before release histories existed. Its earlier outcomes are
    * not counted.

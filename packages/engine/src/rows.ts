@@ -12,7 +12,7 @@ import type {
   HandlerFlags,
   HandlerOptions,
   InvocationStatus,
-  KeptKeys,
+  KnownOutcome,
   Queueing,
   Rate,
   Result,
@@ -25,7 +25,11 @@ import type {
 
 import type { BacklogPosition } from "./backlog-rows.ts";
 import type { CancelKey } from "./cancel-key.ts";
+import type { Inheritance, InheritedCall } from "./inheritance-rows.ts";
+import type { RetentionName } from "./limits.ts";
 import type { WrittenStream } from "./sequence-rows.ts";
+
+export type { Inheritance, InheritedCall };
 
 export type Target = {
   readonly service: string;
@@ -140,30 +144,6 @@ export type Break = {
   readonly to: number;
 };
 
-/** The data that an invocation inherits from an earlier one whose work it continues, so that no work is repeated. */
-export type Inheritance = {
-  readonly keys: KeptKeys;
-  /** The earlier invocation's calls and sends that this one has not yet repeated. */
-  readonly calls: readonly InheritedCall[];
-  /** The earlier invocation's seed, if the random numbers must be the same. */
-  readonly seedId?: string;
-  /** If set, awakeables and signals addressed to the earlier invocation are delivered to this one. */
-  readonly takesSignals?: true;
-};
-
-/** A call or send of the earlier invocation. */
-export type InheritedCall = {
-  /** The hash of the call's handler and key, and the hash of its input. */
-  readonly target: number;
-  readonly input: number;
-  /** True if a call with a different input also matches. */
-  readonly takesAnyInput: boolean;
-  /** The id of the original callee. A call with the same input attaches to that callee, if the callee still exists. */
-  readonly callee?: string;
-  /** The data that a new callee inherits if the call does not attach to the original callee. */
-  readonly inherited: Inheritance;
-};
-
 /**
  * Optional call fields. The `invoke` record stores them as one JSON object, and `submit` copies them to the invocation.
  * Every field must be optional and survive a JSON round trip. Field names are stored on disk.
@@ -171,6 +151,13 @@ export type InheritedCall = {
 export type CallExtras = {
   /** In an invocation row, this includes the defaults from the limit rules at the time of creation. */
   readonly queueing?: Queueing;
+};
+
+/** An operator's record of what a command really did. `value` is the step's result, in base64. */
+export type RecordedOutcome = {
+  readonly command: number;
+  readonly outcome: KnownOutcome;
+  readonly value?: string;
 };
 
 /** Optional invocation fields, stored like `CallExtras`. Change them with `setExtras` in rules/fold.ts. */
@@ -197,6 +184,8 @@ export type InvocationExtras = CallExtras & {
   readonly isReturned?: true;
   /** The number of initial attempts that did not reach a handler. See `rules/unreached.ts`. */
   readonly unreachedAttempts?: number;
+  /** The interruptions that precede `attempt`. Set if the attempt before it did not reach a handler. See `rules/interruptions.ts`. */
+  readonly interruptions?: Readonly<Record<"attempt" | "failedEntries" | "lostEntries", number>>;
   /** Set if a request chose the deployment before any attempt reached a handler. */
   readonly hasRequestedDeployment?: true;
   /** The number of the release that counts the invocation as stalled. See `rules/release-outcomes.ts`. */
@@ -208,6 +197,18 @@ export type InvocationExtras = CallExtras & {
   /** The reason of the first cancellation, unless it was a request. It is kept after completion. */
   readonly cancelReason?: CancelReason;
   readonly ending?: Ending;
+  /** Set from a step that only has the name of an undo step, until the first real undo step. See `isUndoOf`. */
+  readonly hasOrdinaryUndoName?: true;
+  /** At most one for each command. They are removed with the journal. */
+  readonly outcomes?: readonly RecordedOutcome[];
+  /** Increases with every change of `outcomes`. */
+  readonly outcomesVersion?: number;
+  /** Set on a failure with a key, if its row and journal outlive `keptUntil`. See `rules/failure-retention.ts`. */
+  readonly restartableUntil?: number;
+  /** Set once `keptUntil` has passed for such a failure. The next call with its key replaces it. */
+  readonly isKeyReleased?: true;
+  /** Set while a failure is waiting for an operator. The store searches for this name. See `rules/unhandled-failures.ts`. */
+  readonly isUnhandledFailure?: true;
   /**
    * Set if a send started the invocation, and a call could join it through its idempotency key or workflow key. Also set on the
    * restart of a detached invocation, which can outlive its original. See `isDetached`.
@@ -220,6 +221,14 @@ export type InvocationExtras = CallExtras & {
    * means that the restart replaces the input or a result. See `records/restart-slice.ts`.
    */
   readonly partial?: "copy" | "edited";
+  /** Set on a restart that replaces the input or a result, if it validates its state. */
+  readonly isEdited?: true;
+  /** Set if the invocation ended before its first attempt, because its state had changed. See `rules/state-validation.ts`. */
+  readonly isOutdated?: true;
+  /** The last restart of this invocation that ended in that way. It can be removed before this invocation. */
+  readonly outdatedRestart?: { readonly id: string; readonly isEdited: boolean };
+  /** The journal index from which the signals of an unstarted restart are not copies. See `records/restart-signals.ts`. */
+  readonly ownSignalsFrom?: number;
   /** The streams that the invocation has written to. */
   readonly streams?: readonly WrittenStream[];
   /** The ids of the lists that the journal contains reads of. See `rules/lists.ts`. */
@@ -579,6 +588,8 @@ export type HandlerSettings = HandlerDurations &
     readonly retryPolicy: RetryPolicy;
     /** True if the abort timeout was not set explicitly. In that case a running step may exceed it. */
     readonly isAbortDefault: boolean;
+    /** The retention periods that are not set at any level. */
+    readonly defaultRetentions: readonly RetentionName[];
     /** The manifest of the handler, for the options that have no default. */
     readonly manifest?: HandlerManifest | undefined;
   };

@@ -48,6 +48,8 @@ export type ScheduleCounts = { ran: number; skipped: number; missed: number; las
 
 export type ScheduleRow = {
   readonly name: string;
+  /** The names that a declared schedule had before it was renamed, oldest first. */
+  readonly formerNames?: readonly string[];
   /** The settings that the code declares, or last declared. Absent for a schedule that was created at run time. */
   declared?: ScheduleSettings;
   /** The settings that were set at run time. They override the declared settings. */

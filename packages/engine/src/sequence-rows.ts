@@ -1,6 +1,6 @@
 /** The rows of streams and lists. Both are sequences: entries that are only appended, and are stored in pages. */
 
-/** Positions in this list are stored, so only append to it. The last three kinds are the outcomes of an invocation. */
+/** Positions in this list are stored, so only append to it. "succeeded", "failed" and "cancelled" are the outcomes of an invocation. */
 export const ENTRY_KINDS = [
   "item",
   "recorded",
@@ -9,6 +9,7 @@ export const ENTRY_KINDS = [
   "succeeded",
   "failed",
   "cancelled",
+  "execution-failed",
 ] as const;
 
 export type SequenceEntry = {
@@ -43,7 +44,9 @@ export type StreamRow = Sequence & {
   /** The limits that a writer has set, or 0 for the server's. */
   retentionMs: number;
   bytesMax: number;
-  /** The key of the timer that removes the oldest page. "" if there are no pages. */
+  /** If set, an execution that would be withdrawn is closed with "execution-failed" instead. */
+  keepFailed?: true;
+  /** The key of the timer that removes the oldest page. "" if there are no pages, unless they were just deleted. */
   timer: string;
   /** The in-flight invocations that have written to the stream, with their open executions by completion id. */
   readonly writers: Map<string, Map<number, number>>;
@@ -82,6 +85,7 @@ export type StreamMessage =
           readonly request: number | undefined;
           readonly retentionMs: number;
           readonly bytesMax: number;
+          readonly keepFailed?: boolean | undefined;
           /** The length of each item in `bytes`. */
           readonly lengths: readonly number[];
           readonly bytes: Uint8Array;

@@ -58,6 +58,12 @@ export const actionErrors = {
     message: "Several steps have no result: {steps}",
     hint: "Select the step by name with --step, or by number with --command.",
   },
+  "outcome-not-recordable": {
+    status: 409,
+    source: "admin",
+    message: "The outcome cannot be recorded: {reason}",
+    hint: "Nothing was changed. To see the steps and their outcomes, describe the invocation.",
+  },
   "invocation-not-started": {
     status: 425,
     source: "admin",

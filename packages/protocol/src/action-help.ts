@@ -63,13 +63,15 @@ export const ACTION_HELP: Readonly<Record<InvocationAction, ActionHelp>> = {
       "A restart creates a new invocation with the same input or an edited input. The original invocation keeps its outcome. " +
       "The new invocation repeats every step, unless you pass --from. Restarting a workflow starts its next run, with the same " +
       "state and promises. A bulk restart skips invocations that a restarted caller will call again, that were already " +
-      "restarted, or that were cancelled or killed.",
+      "restarted, or that were cancelled or killed. If the journal does not show what is safe, the restart lists its " +
+      "questions. Answer them with --keep, --rerun, --others or --reread-state.",
     examples: [
       ["inv_1bcDe", "restart from the beginning"],
       [
         "deploy --result failure --after 1h --from failed",
         "everything that failed in the last hour, each from its failed step",
       ],
+      ["inv_1bcDe --from failed --keep notify", "answer a question: do not repeat the step notify"],
       [`inv_1bcDe --edit 3='{"ok":true}'`, "continue after command 3 with a different result"],
       [
         `--tag customer=ada --result failure --from failed --patch '{"address":{"zip":"10115"}}' --dry-run`,
@@ -110,9 +112,26 @@ export const ACTION_HELP: Readonly<Record<InvocationAction, ActionHelp>> = {
   "abandon-calls": {
     summary: "let failed invocations end without waiting for their cancelled callees",
     description:
-      "A failed or cancelled handler waits for its callees to end before it runs its undo steps. This action ends that wait, so " +
-      "the undo steps run and the key is released. The callees stay cancelled, but can have effects until they end.",
+      "A failed or cancelled handler waits for its callees to end before it runs its undo steps. This action ends that wait. " +
+      "The undo steps then run, unless the invocation failed because its retries were exhausted, and the key is released. " +
+      "The callees stay cancelled, but can have effects until they end.",
     examples: [BY_ID, ["deploy --dry-run", "preview which invocations of a service are affected"]],
+  },
+  "record-outcome": {
+    summary: "record what a step of a completed invocation really did",
+    description:
+      "Use this after you have checked a step whose outcome is unknown, or have reversed a step manually. Specify the step " +
+      "and its outcome: no-effect, done or undone. A restart keeps a step that is done, and runs any other step with a new " +
+      "idempotency key. Without --value, a successful step keeps its result, and a failed step returns undefined. A call or " +
+      "send can only be recorded as undone. The action runs nothing, and a later record replaces an earlier one.",
+    examples: [
+      ["inv_1bcDe charge no-effect", "the bank has no record of the payment"],
+      [
+        `inv_1bcDe charge done --value '{"receipt":"r-17"}'`,
+        "the payment was made, but its response was lost",
+      ],
+      ["inv_1bcDe 3 undone", "you have reversed command 3 manually"],
+    ],
   },
   move: {
     summary: "move waiting invocations to another compatible deployment",

@@ -4,7 +4,9 @@ export type {
   BulkRequest,
   InvocationActionResponse,
   InputChange,
+  RestartChoices,
   RestartPlan,
+  RestartQuestion,
   RestartStepCount,
   RestartStep,
 } from "./admin/actions.ts";
@@ -18,6 +20,13 @@ export type {
   ServiceInfo,
   Wire,
 } from "./admin/deployments.ts";
+export type {
+  CheckTriggersRequest,
+  CheckTriggersResponse,
+  TriggerChange,
+  TriggerKind,
+} from "./admin/triggers.ts";
+export { formerTriggerName, TRIGGER_KIND_LABELS, triggerWarnings } from "./admin/triggers.ts";
 export type {
   BlockedBy,
   Blocker,
@@ -61,6 +70,7 @@ export type {
   ClusterPartitionInfo,
   ClusterServerInfo,
   ConfigEntryInfo,
+  DataUsage,
   HealthInfo,
   LimitInfo,
   PartitionInfo,
@@ -76,6 +86,16 @@ export type {
   StateInfo,
   StateKeyInfo,
 } from "./admin/state.ts";
+export {
+  STREAMS_PER_DELETE_MAX,
+  type DeleteStreamsRequest,
+  type DeleteStreamsResponse,
+  type ListFilter,
+  type ListInfo,
+  type ListItem,
+  type StreamFilter,
+  type StreamInfo,
+} from "./admin/streams.ts";
 export {
   JOURNALS_END,
   checkGroupName,
@@ -156,6 +176,15 @@ export {
   type IncidentReport,
   type IncidentSeverity,
 } from "./admin/incidents.ts";
+export type {
+  DeletedEvents,
+  DeleteEventsRequest,
+  EventFilter,
+  EventInfo,
+  EventSelection,
+  RedeliveredEvents,
+  RedeliverEventsRequest,
+} from "./admin/events.ts";
 export { INCIDENT_EVENT_KINDS, type IncidentDetail, type IncidentEvent } from "./admin/incident-timeline.ts";
 export type {
   DeletedSubscription,
@@ -165,5 +194,45 @@ export type {
   SubscriptionDetail,
   SubscriptionInfo,
   SubscriptionRequest,
+  SubscriptionUpdate,
   Subscriptions,
 } from "./admin/subscriptions.ts";
+export {
+  QUEUED_DELIVERY_STATUSES,
+  type QueuedDelivery,
+  type WebhookQueueChange,
+  type WebhookQueueFilter,
+} from "./admin/webhook-queue.ts";
+export { tryAgain, type FailureGroupInfo, type FailureReport } from "./failure-report.ts";
+export {
+  OPEN_STATUSES,
+  BY_TAG,
+  COUNTED_BY,
+  INVOCATION_FILTERS,
+  INVOCATION_REASONS,
+  INVOCATION_SORTS,
+  INVOCATION_STATUSES,
+  SORT_DIRECTIONS,
+  type CountedBy,
+  type FilterInfo,
+  type FilterKind,
+  type FilterName,
+  type InvocationCount,
+  type InvocationCounts,
+  type InvocationFilter,
+  type InvocationSort,
+  type InvocationStatus,
+  type SortDirection,
+  type WaitReason,
+  usualDirection,
+} from "./invocation-filter.ts";
+export { REASON_HEADER, REASON_LENGTH_MAX, type AuditEntry, type AuditFilter } from "./audit.ts";
+export { auditActionText } from "./audit-text.ts";
+export type { RestartQuestionCount } from "./admin/actions.ts";
+export {
+  answerMeaning,
+  groupQuestions,
+  REREAD_STATE_MEANING,
+  restartQuestionsOf,
+  type RestartAnswer,
+} from "./restart-questions.ts";

@@ -13,6 +13,8 @@ const PHRASES: ReadonlyMap<string, string> = new Map([
   ["create Kafka cluster", "created the Kafka cluster"],
   ["create schedule", "created the schedule"],
   ["create subscription", "created the subscription"],
+  ["delete events", "deleted the events matching"],
+  ["redeliver events", "redelivered the events matching"],
   ["delete Kafka cluster", "deleted the Kafka cluster"],
   ["delete schedule", "deleted the schedule"],
   ["delete subscription", "deleted the subscription"],
@@ -26,6 +28,7 @@ const PHRASES: ReadonlyMap<string, string> = new Map([
   ["pause schedule", "paused the schedule"],
   ["purge", "purged"],
   ["purge journal", "purged the journal of"],
+  ["record-outcome", "recorded a step outcome for"],
   ["register deployment", "registered the deployment at"],
   ["reject awakeable", "rejected an awakeable of"],
   ["reject promise", "rejected the promise"],
@@ -50,6 +53,7 @@ const PHRASES: ReadonlyMap<string, string> = new Map([
   ["unacknowledge incident", "removed the acknowledgement of the incident"],
   ["unreadable", "wrote the unreadable entry"],
   ["update Kafka cluster", "updated the Kafka cluster"],
+  ["update subscription", "updated the subscription"],
   ["update schedule", "updated the schedule"],
 ]);
 

@@ -16,7 +16,23 @@ it("does not report an error after a timeout as compatible if the current code c
     failure: { name: "TerminalError", message: "late", isTerminal: true, timers: 1, followsTimeout: true },
   };
   const verdict = { kind: "cannot-tell", cause: "no-baseline", reason: "", edit: "", outlook };
-  assert.equal(conclude(verdict, outlook, false).kind, "goes-on");
-  const { kind, cause } = conclude(verdict, "incompatible", false);
+  assert.equal(conclude(verdict, outlook).kind, "goes-on");
+  const { kind, cause } = conclude(verdict, "incompatible");
   assert.deepEqual([kind, cause], ["cannot-tell", "throws"]);
+});
+
+it("reports a schema that rejects more values with the same name than the current schema does", () => {
+  const outlook = (count: number) => ({
+    end: "wait",
+    needsBaseline: true,
+    current: [],
+    waits: [],
+    ahead: [],
+    untaken: [],
+    rejected: Array.from({ length: count }, () => 'signal "paid"'),
+  });
+  const kindOf = (count: number): string =>
+    conclude({ kind: "cannot-tell", cause: "no-baseline", reason: "", outlook: outlook(count) }, outlook(2))
+      .kind;
+  assert.deepEqual([1, 2, 3].map(kindOf), ["goes-on", "goes-on", "stops"]);
 });

@@ -3,8 +3,7 @@
  * error that the current code also throws is not caused by the change.
  */
 import type { Detour, Outlook, OutlookFailure } from "./outlook.ts";
-import { compareStepValues } from "./step-values.ts";
-import { olderSdk, type Objection, type Verdict } from "./verdict.ts";
+import { olderSdk, type Objection, type TrialSubject, type Verdict } from "./verdict.ts";
 
 /**
  * The result of the replay check on the current code: an `Outlook`, or one of these values.
@@ -20,6 +19,16 @@ export type Baseline = Outlook | "incompatible" | "unreachable";
 export const GUARD_ERROR: string =
   'To exempt in-flight invocations, start the handler with const isNew = ctx.since("…"), and throw only if isNew';
 
+export const SCHEMA_EDIT: string =
+  "Change the schema to also accept the old format: make new fields optional, and keep a field's old type in a union";
+
+export const LACKS_EVENTS: Objection = {
+  kind: "cannot-tell",
+  cause: "stored-data",
+  reason: "the new code waits for retained events that were not available to the check",
+  edit: "A check receives at most 1 MiB of events for each invocation. An export has only the events that the current code waits for",
+};
+
 /** Converts a verdict on the current code to a baseline. Returns undefined if the verdict is not usable. */
 export function baselineOf(verdict: Verdict): Baseline | undefined {
   if (verdict.outlook !== undefined || verdict.kind === "goes-on") return verdict.outlook;
@@ -28,56 +37,46 @@ export function baselineOf(verdict: Verdict): Baseline | undefined {
 }
 
 export function needsBaseline({ outlook }: Verdict): boolean {
-  return (
-    outlook?.needsBaseline === true || outlook?.detour !== undefined || Array.isArray(outlook?.stepValues)
-  );
+  return outlook?.needsBaseline === true || outlook?.detour !== undefined;
 }
 
 /**
  * Returns the final verdict of a replay check with look-ahead. If there is no baseline, the SDK's verdict is used.
  *
- * @param isSchedule True if a schedule is being checked. Its next run has not started, so waits are not compared.
- * @param repeated A second replay check of the new code, run after a verdict with `valuesDiffer`. See `compareStepValues`.
+ * @param subject The next run of a schedule has not started, so its waits are not compared.
  */
 export function conclude(
   verdict: Verdict,
   baseline: Baseline | undefined,
-  isSchedule: boolean,
-  repeated?: Verdict,
+  subject: Pick<TrialSubject, "schedule" | "isAtCommand"> = {},
 ): Verdict {
+  if (verdict.kind === "goes-on" && verdict.outlook === undefined)
+    return {
+      ...(subject.isAtCommand ? verdict : olderSdk("check beyond the end of the journal")),
+      replays: true,
+    };
+  const isSchedule = subject.schedule !== undefined;
   const concluded = compareLookAhead(verdict, baseline === "unreachable" ? undefined : baseline, isSchedule);
   const now = verdict.outlook;
   if (concluded.kind !== "goes-on" || now === undefined) return concluded;
   const { failsAlready: _failsAlready, ...kept } = concluded;
   const detour =
     now.detour && detourObjection(now.detour, typeof baseline === "object" ? baseline : undefined);
-  if (detour !== undefined) return { ...kept, ...detour };
-  const values = compareStepValues(now, baseline, repeated?.outlook);
-  return "kind" in values ? { ...kept, ...values } : { ...concluded, ...values };
+  return detour === undefined ? concluded : { ...kept, ...detour };
 }
 
 /**
- * Returns an objection if the new code enters a catch or finally block, or repeats a step, where the current code does not.
+ * Returns an objection if the new code enters a catch or finally block where the current code does not.
  * `before` is undefined if the current code is not available.
  */
 function detourObjection({ kind, at }: Detour, before: Outlook | undefined): Objection | undefined {
-  if (kind !== "repeat" && before?.unlocatedWork === at) return undefined;
+  if (kind === "repeat" || before?.nextWork?.includes(at) === true) return undefined;
   const isExpected = {
     // A new catch or finally block is expected if it handles an error that the current code throws.
     catch: before?.detour?.kind === "catch" || before?.end === "error",
     finally: before?.detour?.kind === "finally" || before?.end === "error" || before?.end === "return",
-    repeat: before?.end !== "wait",
   }[kind];
   if (isExpected) return undefined;
-  if (kind === "repeat")
-    return {
-      kind: "cannot-tell",
-      cause: "inserted",
-      at,
-      reason:
-        "the new code runs a second step with this name, and the current code does not. If that step was inserted before the completed one, the completed one runs twice",
-      edit: 'Give the new step its own name, and guard it: if (ctx.since("…")) { … }',
-    };
   const comparison = before === undefined ? "is not available for comparison" : "does not";
   return {
     kind: "cannot-tell",
@@ -94,17 +93,17 @@ function compareLookAhead(
   isSchedule: boolean,
 ): Verdict {
   const { outlook, since } = verdict;
-  if (outlook === undefined)
-    return verdict.kind === "goes-on"
-      ? { ...olderSdk("check beyond the end of the journal"), replays: true }
-      : verdict;
-  if (baseline === undefined || !outlook.needsBaseline) return verdict;
+  if (outlook === undefined || baseline === undefined || !outlook.needsBaseline) return verdict;
   const before = baseline === "incompatible" ? undefined : baseline;
+  // An older SDK stops at the read, so it cannot show whether the current code fails afterward too.
+  if (outlook.failure && outlook.hasReadRetained === true && before && !before.rejected) return verdict;
   const kept = { outlook, ...(since === undefined ? {} : { since }) };
   const { failure } = outlook;
   const thrown = failure && failureObjection(verdict, failure, before);
   const waits = isSchedule || before === undefined ? undefined : waitObjection(outlook, before);
-  const objection = thrown?.kind === "stops" ? thrown : (waits ?? thrown);
+  const rejection = rejectionObjection(verdict, outlook, before);
+  const objection =
+    [rejection, thrown].find((each) => each?.kind === "stops") ?? waits ?? thrown ?? rejection;
   if (objection !== undefined) return { ...objection, ...kept };
   const failsAlready = failure !== undefined && !(failure.isTerminal && failure.followsTimeout);
   // If the baseline code replaced earlier code at the same address, it may already contain the change under test. An
@@ -114,6 +113,24 @@ function compareLookAhead(
     return verdict.kind === "stops" ? verdict : { ...failsSinceReplacement(failure), ...kept };
   if (outlook.doubt !== undefined) return { ...outlook.doubt, ...kept };
   return { kind: "goes-on", ...kept, ...(failsAlready ? { failsAlready } : {}) };
+}
+
+/**
+ * Returns an objection if a schema rejects a stored value that the current code does not reject. The handler may not throw,
+ * because it can catch the error, and a wait with a timeout returns the rejection as its result.
+ */
+function rejectionObjection(
+  verdict: Verdict,
+  { rejected = [] }: Outlook,
+  before: Outlook | undefined,
+): Objection | undefined {
+  if (rejected.length === 0 || verdict.kind === "goes-on") return undefined;
+  if (before?.rejected === undefined || before.isReplacement === true) return verdict;
+  // Several values can have the same name, so their numbers are compared.
+  const [now, old] = [Map.groupBy(rejected, String), Map.groupBy(before.rejected, String)];
+  if ([...now].every(([name, { length }]) => length <= (old.get(name)?.length ?? 0))) return undefined;
+  const reason = "a signal, event, promise or awakeable that has arrived does not match the new schema";
+  return { kind: "stops", cause: "schema", reason, edit: SCHEMA_EDIT, detail: verdict.detail ?? "" };
 }
 
 function failsSinceReplacement({ name, message = "", place }: OutlookFailure): Objection {
@@ -155,9 +172,6 @@ function failureObjection(
     if (before?.end === "wait")
       return thrown("cannot-tell", " after a timeout, where the current code keeps waiting");
   }
-  // The current code's look-ahead stopped inside a catch or finally block, which may rethrow the same error.
-  if (now.isTerminal && before?.detour !== undefined && before.detour.kind !== "repeat")
-    return thrown("cannot-tell", `, and the current code enters a ${before.detour.kind} block`);
   const failsToo = old !== undefined && old.timers <= now.timers && (now.isTerminal || !old.isTerminal);
   return before === undefined || failsToo
     ? thrown("cannot-tell", ", and the current code fails with a different error")
@@ -187,13 +201,9 @@ const KEEP_WAITS =
 export function waitObjection(now: Outlook, before: Waits): Objection | undefined {
   const isLost = (wait: string): boolean => !now.waits.includes(wait);
   const gained = now.waits.find((wait) => !before.waits.includes(wait));
-  const mayFollow = (wait: string): boolean => now.end === "step" && now.ahead.includes(wait);
-  const isMissed = (wait: string): boolean => gained !== undefined || !mayFollow(wait);
   const untakenBefore = new Map(before.untaken);
-  const arrived = now.untaken.find(
-    ([wait, count]) => count > (untakenBefore.get(wait) ?? 0) && isMissed(wait),
-  );
-  const lost = arrived?.[0] ?? before.current.filter(isLost).find(isMissed);
+  const arrived = now.untaken.find(([wait, count]) => count > (untakenBefore.get(wait) ?? 0));
+  const lost = arrived?.[0] ?? before.current.find(isLost);
   const objection = (kind: Objection["kind"], reason: string): Objection => ({
     kind,
     cause: "other-wait",
@@ -219,8 +229,9 @@ export function waitObjection(now: Outlook, before: Waits): Objection | undefine
       "cannot-tell",
       `${fact}, but the new code may not wait for it after its next step or call`,
     );
-  if (now.end === "return" && !now.hasWaited && arrived === undefined) return undefined;
-  return objection("stops", `${fact}, but the new code does not wait for it`);
+  // Only the author knows whether the invocation should complete without the awaited value.
+  const isSkipped = now.end === "return" && !now.hasWaited && arrived === undefined;
+  return objection(isSkipped ? "cannot-tell" : "stops", `${fact}, but the new code does not wait for it`);
 }
 
 function waitText(wait: string, other = ""): string {

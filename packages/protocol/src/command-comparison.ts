@@ -131,7 +131,8 @@ function differentExtension(a: ExtensionCommand, b: ExtensionCommand): CommandDi
     if (difference !== undefined) return difference;
   }
   if ("value" in a && "value" in b) return differentBytes("value", a.value, b.value);
-  if (!("items" in a && "items" in b)) return undefined;
+  // No result depends on the items of a stream, so a release may reword them.
+  if (a.type === MessageType.WriteStream || !("items" in a && "items" in b)) return undefined;
   let difference = differentId(a.items.length, b.items.length, "items");
   for (const [index, item] of a.items.entries())
     difference ??= differentBytes("value", item, b.items[index] ?? item);

@@ -1,5 +1,6 @@
 /** The fields that all commands share. */
 import type { CancellationRule } from "./cancellation.ts";
+import type { StepRole } from "./step-role.ts";
 
 export type Header = readonly [name: string, value: string];
 
@@ -25,6 +26,8 @@ export type CommandMeta = {
    * this. Never part of the replay comparison.
    */
   readonly undoes?: number;
+  /** Set on every step, except by older SDKs. Read it with `roleOf`. Never part of the replay comparison. */
+  readonly role?: StepRole;
   /**
    * The number of cancellations delivered before this command. Always set on the first command and on calls. Other commands
    * omit a zero if `isAlongside` or `afterResult` is set. Older SDKs do not set it. Never part of the replay comparison.
@@ -47,4 +50,9 @@ export type CommandMeta = {
   readonly cancellation?: CancellationRule;
   /** The command was issued through `ctx.cleanup`, so no cancellation affects it. Never part of the replay comparison. */
   readonly isCleanup?: true;
+  /**
+   * The command matches a `KeptCommand`, so it has no new effect. The SDK proposes the kept result of a step. The engine records
+   * any other command without applying it. Never part of the replay comparison.
+   */
+  readonly isKept?: true;
 };

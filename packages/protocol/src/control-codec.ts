@@ -1,9 +1,10 @@
 /** Encodes and decodes control messages, which start and end an attempt or report on its steps. */
 
 import { readAttemptTrace, writeAttemptTrace } from "./attempt-trace.ts";
+import type { InvalidEvent } from "./events.ts";
 import { readExtension, writeExtension } from "./extension-codec.ts";
 import { formatInvocationId, parseInvocationId, RAW_INVOCATION_ID_BYTES } from "./ids.ts";
-import { readKeptKeys, writeKeptKeys } from "./kept-keys-codec.ts";
+import { readKeptCommands, readKeptKeys, writeKeptKeys } from "./kept-keys-codec.ts";
 import { readLookAhead, writeLookAhead } from "./look-ahead-codec.ts";
 import {
   ErrorBehavior,
@@ -42,18 +43,21 @@ const NATIVE_RESTATE_VERSION = 6;
 
 /** The Start field that holds the number of entries in a replay check. */
 const TRIAL_ENTRIES = 140;
+/** The Start field that holds the handler of a strict invocation. See `strict-support.ts`. */
+const STRICT_HANDLER = 151;
 /** The Suspension fields that hold `SuspensionFlags`. */
 const IS_PROVISIONAL = 101;
 const IS_BLOCKED = 102;
 /** The values of `SuspendRequest.early`, by their number in the encoding. */
 const EARLY_SUSPENSIONS = [undefined, "if-blocked", "provisional"] as const;
 
-type StartFlag = "takesSchemaNotes" | "isCodeReplaced" | "isMetered" | "endsCalls";
+type StartFlag = "takesSchemaNotes" | "isCodeReplaced" | "isMetered" | "endsCalls" | "mayBeReplaced";
 const START_FLAGS = new Map<number, StartFlag>([
   [120, "takesSchemaNotes"],
   [123, "isCodeReplaced"],
   [126, "isMetered"],
   [127, "endsCalls"],
+  [128, "mayBeReplaced"],
 ]);
 
 export type ControlMessage = Exclude<Message, JournalMessage>;
@@ -168,7 +172,11 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   writeRestateStart(writer, start, NATIVE_RESTATE_VERSION);
   writeFlow(writer, start);
   writer.string(100, start.service);
-  writer.string(101, start.handler);
+  if (start.isStrict === true) {
+    writer.string(101, `${start.handler} (its strict cancellation needs a newer SDK)`);
+    writer.presentString(STRICT_HANDLER, start.handler);
+    if (start.isTrial !== true) writer.uint32(TRIAL_ENTRIES, start.knownEntries);
+  } else writer.string(101, start.handler);
   writer.uint32(102, start.attempt);
   for (const [completionId, count] of start.stepFailures) {
     const mark = writer.begin(103);
@@ -185,6 +193,9 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   if (start.idempotencyKey !== undefined) writer.presentString(104, start.idempotencyKey);
   if (start.keptKeys !== undefined) writeKeptKeys(writer, 109, start.keptKeys);
   writer.uint32(110, start.firstAwakeable ?? 0);
+  if (start.kept !== undefined) writer.string(111, JSON.stringify(start.kept));
+  writer.uint32(112, start.failedEntries ?? 0);
+  if (start.lostEntries !== undefined) writer.presentUint32(113, start.lostEntries);
   writer.string(105, start.recordedOn);
   writer.string(106, start.deployment);
   if (start.fence !== undefined) writer.presentUint64(107, start.fence);
@@ -194,6 +205,7 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   writer.uint32(125, start.givenEntries ?? 0);
   writer.bool(126, start.isMetered === true);
   writer.bool(127, start.endsCalls === true);
+  writer.bool(128, start.mayBeReplaced === true);
   if (start.tags !== undefined) {
     const mark = writer.begin(130);
     writeTags(writer, start.tags);
@@ -232,6 +244,7 @@ function readStart(reader: ProtobufReader): StartMessage {
     deployment: "",
   };
   let id: Uint8Array = EMPTY_BYTES;
+  let trialEntries = 0;
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) id = reader.bytes();
     else if (field === 2) start.invocationId = reader.string();
@@ -252,6 +265,9 @@ function readStart(reader: ProtobufReader): StartMessage {
     else if (field === 104) start.idempotencyKey = reader.string();
     else if (field === 109) start.keptKeys = readKeptKeys(reader);
     else if (field === 110) start.firstAwakeable = reader.uint32();
+    else if (field === 111) start.kept = readKeptCommands(reader);
+    else if (field === 112) start.failedEntries = reader.uint32();
+    else if (field === 113) start.lostEntries = reader.uint32();
     else if (field === 105) start.recordedOn = reader.string();
     else if (field === 106) start.deployment = reader.string();
     else if (field === 107) start.fence = reader.uint64();
@@ -261,13 +277,15 @@ function readStart(reader: ProtobufReader): StartMessage {
     else if (field === 124) start.passedEntries = reader.uint32();
     else if (field === 125) start.givenEntries = reader.uint32();
     else if (field === 130) start.tags = readNestedTags(reader);
-    else if (field === TRIAL_ENTRIES) Object.assign(start, { isTrial: true, knownEntries: reader.uint32() });
+    else if (field === TRIAL_ENTRIES) trialEntries = reader.uint32();
+    else if (field === STRICT_HANDLER) Object.assign(start, { isStrict: true, handler: reader.string() });
     else if (field === 141) start.awaitedBefore = readInnerAwaiting(reader, "Start");
     else if (field === 142) start.lookAhead = readLookAhead(reader);
     else if (field === 150) start.trace = readAttemptTrace(reader);
     else readStartFlag(reader, start, START_FLAGS.get(field));
   }
   start.invocationId = invocationIdOf(id, start.invocationId);
+  if (start.knownEntries === 0) Object.assign(start, { isTrial: true, knownEntries: trialEntries });
   if (start.knownEntries === 0)
     throw new ProtocolError("value-invalid", "The Start message declares no journal entries");
   return start;
@@ -402,6 +420,12 @@ function writeError(writer: ProtobufWriter, error: ErrorMessage): void {
   if (error.nextRetryDelayMs !== undefined) writer.presentUint64(8, error.nextRetryDelayMs);
   writer.uint32(9, error.behavior);
   if (error.sawCancel === true) writer.bool(101, true);
+  for (const { index, message } of error.invalidEvents ?? []) {
+    const start = writer.begin(102);
+    writer.uint32(1, index);
+    writer.string(2, message);
+    writer.end(start);
+  }
   if (error.awaiting === undefined) return;
   const mark = writer.begin(100);
   writeAwaiting(writer, error.awaiting);
@@ -409,6 +433,7 @@ function writeError(writer: ProtobufWriter, error: ErrorMessage): void {
 }
 
 function readError(reader: ProtobufReader): ErrorMessage {
+  const invalidEvents: InvalidEvent[] = [];
   const error: Mutable<ErrorMessage> = {
     type: MessageType.Error,
     code: 0,
@@ -426,10 +451,24 @@ function readError(reader: ProtobufReader): ErrorMessage {
     else if (field === 8) error.nextRetryDelayMs = reader.uint64();
     else if (field === 9) error.behavior = behaviorOf(reader.uint32());
     else if (field === 100) error.awaiting = readInnerAwaiting(reader, "Error");
+    else if (field === 102) invalidEvents.push(readInvalidEvent(reader));
     else if (field !== 101) reader.skip();
     else if (reader.bool()) error.sawCancel = true;
   }
+  if (invalidEvents.length > 0) error.invalidEvents = invalidEvents;
   return error;
+}
+
+function readInvalidEvent(reader: ProtobufReader): InvalidEvent {
+  const outer = reader.enter();
+  const event = { index: 0, message: "" };
+  for (let field = reader.next(); field !== 0; field = reader.next()) {
+    if (field === 1) event.index = reader.uint32();
+    else if (field === 2) event.message = reader.string();
+    else reader.skip();
+  }
+  reader.leave(outer);
+  return event;
 }
 
 function behaviorOf(value: number): ErrorBehavior {

@@ -102,15 +102,3 @@ export const ABORT_TIMEOUT = "abort timeout";
 export const KILLED = "killed";
 /** Reason for `SdkEnd.abort` during a graceful shutdown. Running functions continue, and the next attempt uses their results. */
 export const HANDED_OVER = "the server stops, and the next one continues";
-
-/** The name prefix of the step in which the SDK runs another step's undo. */
-export const UNDO_PREFIX = "undo ";
-
-/** The name prefix of the step that the SDK runs before a transaction's step. The name of the transaction follows the prefix. */
-export const TICKET_PREFIX = "transaction ticket: ";
-/** The message of the failure after which a transaction takes a new ticket. Replays compare it, so it must never change. */
-export const TICKET_USED = "the ticket of this transaction is used up, so it takes a new one";
-
-export function isUndoName(step: string): boolean {
-  return step.startsWith(UNDO_PREFIX);
-}

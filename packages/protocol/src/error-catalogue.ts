@@ -242,7 +242,7 @@ export const errorCatalogue = {
     source: "ingress",
     message: "The data directory is full",
     hint:
-      "No work was started. Free disk space, or raise ulimit -n if the server ran out of file descriptors. The server then " +
+      "No work was started. Delete streams, events, state or completed invocations, free other disk space, or raise ulimit -n if the server ran out of file descriptors. The server then " +
       "accepts work again automatically.",
   },
   "not-ready": {

@@ -17,6 +17,9 @@ export const EVENTS_HEADER = "x-holdfast-events";
 /** `bytes` is present in a batch, and is the length of the event's value in the input. See `joinBatch`. */
 export type EventHeader = readonly [name: string, key: string, id: string, bytes?: number];
 
+/** `index` is the event's position in its batch. */
+export type InvalidEvent = { readonly index: number; readonly message: string };
+
 /** A handler's `batch` option, as it appears in the manifest. */
 export type BatchRule = { readonly size: number; readonly withinMs: number };
 

@@ -16,6 +16,14 @@ export const executionErrors = {
     message: "The handler threw an error: {reason}",
     hint: "The handler's retry policy determines when the next attempt starts. To fail the invocation without a retry, throw a TerminalError.",
   },
+  "step-outcome-unknown": {
+    status: 500,
+    source: "invocation",
+    message: "The step {step} may have taken effect, and is not retried because of atMostOnce",
+    hint:
+      "The step was interrupted, or threw an error that is not a TerminalError. Check the external system. Then record what " +
+      "happened with holdfast invocations record-outcome <id> <step> <outcome>, and run holdfast invocations restart <id> --from failed.",
+  },
   "journal-mismatch": {
     status: 500,
     source: "invocation",

@@ -5,7 +5,8 @@ import { ProtobufReader } from "./protobuf-reader.ts";
 import { ProtobufWriter } from "./protobuf-writer.ts";
 import { EMPTY_BYTES, readMeta, requireCompletionId } from "./result-codec.ts";
 
-type FieldKind = "text" | "number" | "flag" | "bytes" | "items" | "completion";
+/** An "option" is a flag that can be absent. It is encoded as 1 for false and 2 for true. */
+type FieldKind = "text" | "number" | "flag" | "option" | "bytes" | "items" | "completion";
 
 /** A field's number is its position plus one. Journals contain these numbers, so only append to a layout. */
 type Layout<Fields = Record<string, unknown>> = ReadonlyArray<
@@ -25,10 +26,11 @@ const TOPIC = [
   ["scope", "text"],
 ] as const;
 const COMPLETION = ["completionId", "completion"] as const;
+const KEEP_FAILED = ["keepFailed", "option"] as const;
 
 const LAYOUTS: { readonly [Each in ExtensionMessage as Each["type"]]: Layout<Each> } = {
-  [MessageType.WriteStream]: STREAM_WRITE,
-  [MessageType.StepOutput]: [...STREAM_WRITE, COMPLETION],
+  [MessageType.WriteStream]: [...STREAM_WRITE, KEEP_FAILED],
+  [MessageType.StepOutput]: [...STREAM_WRITE, COMPLETION, KEEP_FAILED],
   [MessageType.StepStopped]: [COMPLETION],
   [MessageType.AppendList]: [
     ["key", "text"],
@@ -45,7 +47,13 @@ const LAYOUTS: { readonly [Each in ExtensionMessage as Each["type"]]: Layout<Eac
     COMPLETION,
   ],
   [MessageType.EmitEvent]: [...TOPIC, ["id", "text"], ["value", "bytes"]],
-  [MessageType.RequestEvent]: [...TOPIC, ["after", "number"], ["lookBackMs", "number"], COMPLETION],
+  [MessageType.RequestEvent]: [
+    ...TOPIC,
+    ["after", "number"],
+    ["lookBackMs", "number"],
+    COMPLETION,
+    ["reportsExpiry", "option"],
+  ],
   [MessageType.CancelCalls]: [["call", "number"]],
   [MessageType.EndCalls]: [COMPLETION],
 };
@@ -128,6 +136,7 @@ function writeFields(
     else if (kind === "number") writer.uint64(number, value as number);
     else if (kind === "completion") writer.uint32(number, value as number);
     else if (kind === "flag") writer.bool(number, value as boolean);
+    else if (kind === "option") writer.uint32(number, value === undefined ? 0 : Number(value) + 1);
     else if (kind === "bytes") writer.bytes(number, value as Uint8Array);
     else for (const item of value as readonly Uint8Array[]) writer.presentBytes(number, item);
   }
@@ -139,7 +148,8 @@ function readFields(
   fields: Record<string, unknown>,
   isCommand: boolean,
 ): Record<string, unknown> {
-  for (const [name, kind] of layout) fields[name] = kind === "items" ? [] : DEFAULTS[kind];
+  for (const [name, kind] of layout)
+    if (kind !== "option") fields[name] = kind === "items" ? [] : DEFAULTS[kind];
   for (let number = reader.next(); number !== 0; number = reader.next()) {
     const field = layout[number - 1];
     if (field === undefined) {
@@ -152,6 +162,7 @@ function readFields(
     else if (kind === "number") fields[name] = reader.uint64();
     else if (kind === "completion") fields[name] = reader.uint32();
     else if (kind === "flag") fields[name] = reader.bool();
+    else if (kind === "option") fields[name] = reader.uint32() === 2;
     else if (kind === "bytes") fields[name] = reader.bytes();
     else (fields[name] as Uint8Array[]).push(reader.bytes());
   }

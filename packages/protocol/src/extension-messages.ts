@@ -26,6 +26,8 @@ export type StreamWrite = {
   readonly items: readonly Uint8Array[];
   readonly retentionMs: number;
   readonly bytesMax: number;
+  /** Absent if the write leaves the stream's option unchanged. */
+  readonly keepFailed?: boolean | undefined;
 };
 
 export type WriteStreamCommand = CommandMeta &
@@ -100,6 +102,8 @@ export type RequestEventCommand = CommandMeta &
     readonly after: number;
     readonly lookBackMs: number;
     readonly completionId: number;
+    /** The SDK accepts a completion with `expiredEventFailure`. Otherwise the request skips expired events. */
+    readonly reportsExpiry?: boolean;
   };
 
 export type ReceivedEvent = { readonly position: number; readonly id: string; readonly value: Uint8Array };

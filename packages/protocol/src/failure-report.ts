@@ -1,6 +1,6 @@
 /** The response of `GET /invocations/failures`: failures grouped by cause. It covers the last 24 hours by default. */
 
-import type { BulkRequest } from "./admin/actions.ts";
+import type { BulkRequest, RestartChoices } from "./admin/actions.ts";
 import type { InvocationFilter } from "./invocation-filter.ts";
 import type { TagValues } from "./tags.ts";
 
@@ -64,9 +64,9 @@ export type FailureGroupInfo = {
  * their failed step. The second resumes invocations that are retrying or paused. If the order were reversed, an invocation
  * that failed permanently after being resumed would also be restarted.
  */
-export function tryAgain(filter: InvocationFilter): readonly BulkRequest[] {
+export function tryAgain(filter: InvocationFilter, choices: RestartChoices = {}): readonly BulkRequest[] {
   return [
-    { action: "restart", filter: { ...filter, result: "failure" }, fromCommand: "failed" },
+    { action: "restart", filter: { ...filter, result: "failure" }, fromCommand: "failed", ...choices },
     { action: "resume", filter: { ...filter, status: ["paused", "backing-off"] } },
   ];
 }

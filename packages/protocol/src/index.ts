@@ -3,13 +3,45 @@
 export { INCOMPATIBLE_CODE, JOURNAL_MISMATCH, PROTOCOL_VIOLATION } from "./attempt-error-codes.ts";
 export { counted, numberText, pluralOf } from "./counted.ts";
 export { executedTimes } from "./execution-words.ts";
+export { identityOf, isKeptEffect, payloadIdentityOf, payloadOf } from "./command-identity.ts";
+export { hash32 } from "./hash32.ts";
+export type { KeptCommand } from "./kept-commands.ts";
 export { ALL_STEPS, stepKey, StepKeys, type KeptKeys } from "./step-keys.ts";
+export {
+  ABORTED_KEY,
+  hasRecordedOutcome,
+  isTicketUsed,
+  OUTCOME_KEY,
+  outcomeOfFailure,
+  outcomeText,
+  SKIPPED_UNDO_KEY,
+  skippedUndosOf,
+  TICKET_USED,
+  TICKET_USED_CODE,
+  wasAborted,
+  KNOWN_OUTCOMES,
+  type FailedStepOutcome,
+  type KnownOutcome,
+  type StepOutcome,
+} from "./step-outcome.ts";
+export {
+  CLOCK_STEP,
+  isUndoStep,
+  keyNameOf,
+  roleOf,
+  TICKET_PREFIX,
+  UNDO_PREFIX,
+  UNDO_TICKET_PREFIX,
+  type StepRole,
+} from "./step-role.ts";
 export {
   awakeableSchemaSubject,
   CANCEL_SIGNAL,
   INPUT_REFUSED,
   SCHEMA_SIGNAL,
+  stepStartSubject,
   sinceNameOf,
+  mayFollowOtherCode,
   sinceSubject,
   ErrorBehavior,
   FIRST_AWAKEABLE_SIGNAL,
@@ -56,7 +88,6 @@ export {
   type RunAttemptFailedMessage,
   type SchemaFingerprints,
   type SchemaNote,
-  type SinceState,
   type RunCommand,
   type SdkMessage,
   type SendSignalCommand,
@@ -87,11 +118,7 @@ export {
   endpointOf,
   IN_DEVELOPMENT,
   HANDED_OVER,
-  isUndoName,
   KILLED,
-  TICKET_PREFIX,
-  TICKET_USED,
-  UNDO_PREFIX,
   type EndpointClock,
   type EndpointHost,
   type EngineEnd,
@@ -229,7 +256,10 @@ export { MarkedError, markErrorClasses } from "./marked-error.ts";
 export { isStoredBytes, rawBytesOf, requireRawBytes } from "./raw-input.ts";
 export {
   isDeliveryId,
+  isResponseType,
+  isVerificationResponse,
   RECEIVED_AT_HEADER,
+  URL_HEADER,
   verificationIn,
   verificationMessage,
   verificationOf,
@@ -239,7 +269,6 @@ export {
 } from "./verification.ts";
 export { asFirstStored } from "./value-marks.ts";
 export { VALUE_TAGS } from "./value-tags.ts";
-export { tryAgain, type FailureGroupInfo, type FailureReport } from "./failure-report.ts";
 export { QUERY_EXAMPLES, type QueryExample } from "./query-examples.ts";
 export { csvOf, queryText, rowsAsObjects } from "./query-text.ts";
 export { CHANGES_ALIVE_MS, type ChangeLine } from "./changes.ts";
@@ -291,6 +320,7 @@ export {
   type InvocationAddress,
   type LookupResponse,
   type PromiseState,
+  type QueuedResponse,
   type SendResponse,
   type SettlePromiseResponse,
 } from "./ingress.ts";
@@ -306,30 +336,6 @@ export {
   type InvocationActionRequest,
   type RestartFrom,
 } from "./invocation-actions.ts";
-export {
-  OPEN_STATUSES,
-  BY_TAG,
-  COUNTED_BY,
-  INVOCATION_FILTERS,
-  INVOCATION_REASONS,
-  INVOCATION_SORTS,
-  INVOCATION_STATUSES,
-  SORT_DIRECTIONS,
-  type CountedBy,
-  type FilterInfo,
-  type FilterKind,
-  type FilterName,
-  type InvocationCount,
-  type InvocationCounts,
-  type InvocationFilter,
-  type InvocationSort,
-  type InvocationStatus,
-  type SortDirection,
-  type WaitReason,
-  usualDirection,
-} from "./invocation-filter.ts";
-export { REASON_HEADER, REASON_LENGTH_MAX, type AuditEntry, type AuditFilter } from "./audit.ts";
-export { auditActionText } from "./audit-text.ts";
 export { isRole, roleCovers, ROLES, type Identity, type Role } from "./roles.ts";
 export {
   comparableNumber,
@@ -379,18 +385,23 @@ export { ACCEPTS_RELEASE_HEADER, isReleaseName, RELEASE_NAME_RULE, releaseId } f
 export {
   conclude,
   GUARD_ERROR,
+  LACKS_EVENTS,
   needsBaseline,
+  SCHEMA_EDIT,
   waitObjection,
   type Baseline,
   baselineOf,
 } from "./baseline.ts";
-export type { Detour, Outlook, OutlookFailure, StepValues } from "./outlook.ts";
+export type { Detour, Outlook, OutlookFailure } from "./outlook.ts";
+export { EVENT_ROUNDS_MAX, eventQueryKey, eventQueryOf, isEventQuery } from "./retained-data.ts";
+export type { EventLookup, EventQuery, ListTail } from "./retained-data.ts";
 export {
   GOES_ON,
   handlerGone,
   isUncheckable,
   judge,
   noAnswer,
+  VERDICT_CODE,
   verdictIn,
   verdictMessage,
   verdictOfManifest,
@@ -398,7 +409,7 @@ export {
   type TrialSubject,
   type Verdict,
 } from "./verdict.ts";
-export { losesStrictness, STRICT_UNSUPPORTED } from "./strict-support.ts";
+export { isStrictJournal, STRICT_UNSUPPORTED } from "./strict-support.ts";
 export {
   declaredScheduleName,
   OVERLAPS,
@@ -452,7 +463,9 @@ export {
   type BatchRule,
   type EventHeader,
   type EventRef,
+  type InvalidEvent,
 } from "./events.ts";
+export { expiredEventFailure, expiredEventPosition } from "./expired-event.ts";
 export {
   decodeListRange,
   decodeReceivedEvent,
@@ -498,6 +511,7 @@ export {
 } from "./stream-api.ts";
 export {
   encodeEvent,
+  EVENT_LIST_MAX,
   requireListLength,
   requireValidEvent,
   throwForEntry,
@@ -552,3 +566,4 @@ export {
 export { FAILURE_HEADER, failureTargetProblem, type FailureHeader } from "./failure-handler.ts";
 export { ACCEPTS_OPTIONS_HEADER, NEGOTIATED_OPTIONS } from "./negotiated-options.ts";
 export type { FailureTarget } from "./manifest.ts";
+export { activeSchedules, FORMER_NAMES_MAX, hasRenamedSubscriber, withoutSuperseded } from "./renames.ts";

@@ -67,3 +67,6 @@ export type SettlePromiseResponse = PromiseState & {
 
 /** `GET /restate/health` on the ingress. */
 export type IngressHealth = { readonly services: readonly string[] };
+
+/** The response to a webhook delivery that waits in the queue for verification. It has no invocation yet. */
+export type QueuedResponse = { readonly status: "Queued"; readonly deliveryId: string };

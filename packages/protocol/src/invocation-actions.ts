@@ -6,6 +6,7 @@
 import type { InvocationDetail } from "./admin/invocations.ts";
 import { OPEN_STATUSES, type InvocationStatus } from "./invocation-filter.ts";
 import type { Role } from "./roles.ts";
+import type { KnownOutcome } from "./step-outcome.ts";
 
 export type ActionInfo = {
   /** The label that precedes "3 invocations" in the console's job list, such as "Cancel". */
@@ -38,6 +39,8 @@ export type ActionField = {
   readonly help: string;
   /** The CLI option name, without dashes. It takes precedence over a filter with the same name. */
   readonly option?: string;
+  /** True if the CLI takes the field as a positional argument after the invocation ID. Not for bulk actions. */
+  readonly isArgument?: true;
   readonly isRequired?: boolean;
   /** Set if the field applies only to single-invocation requests, or only to bulk requests. */
   readonly only?: "one" | "many";
@@ -56,6 +59,11 @@ export type ActionValues = {
   readonly value: unknown;
   readonly deployment: "keep" | "latest" | (string & {});
   readonly restartPoint: RestartFrom;
+  /** A step, identified by its name or by its command index. */
+  readonly step: string | number;
+  readonly steps: ReadonlyArray<string | number>;
+  readonly stepChoice: "keep" | "rerun";
+  readonly outcome: KnownOutcome;
   /** A new result for a command, identified by its index or by its step name. */
   readonly editedResult: ({ readonly command: number } | { readonly step: string }) & {
     readonly value: unknown;
@@ -92,6 +100,12 @@ export type ActionOffer = {
     readonly inputs?: Readonly<Record<string, string>>;
   };
 };
+
+const UNENCRYPTED = {
+  kind: "flag",
+  option: "unencrypted",
+  help: "store an unencrypted value even though the handler encrypts its values",
+} as const;
 
 const INVOCATION_ACTIONS = {
   cancel: {
@@ -187,6 +201,27 @@ const INVOCATION_ACTIONS = {
         help:
           "keep the journal up to command N, as numbered by describe; failed keeps the successful steps and runs the rest; " +
           "all-failed also repeats failures that the handler continued past",
+      },
+      keep: {
+        kind: "steps",
+        option: "keep",
+        help: "steps in question that keep their results, by name or command number",
+      },
+      rerun: {
+        kind: "steps",
+        option: "rerun",
+        help: "steps in question that run again, by name or command number",
+      },
+      repeatSteps: {
+        kind: "steps",
+        option: "repeat-step",
+        help: "successful steps that run again, by name or command number",
+      },
+      others: { kind: "stepChoice", option: "others", help: "keep or rerun all remaining steps in question" },
+      rereadState: {
+        kind: "flag",
+        option: "reread-state",
+        help: "read the current state; use this only if the kept work does not depend on the state that has changed",
       },
       result: {
         kind: "editedResult",
@@ -295,11 +330,7 @@ const INVOCATION_ACTIONS = {
         help: "name of the step; defaults to the only step without a result",
       },
       command: { kind: "count", option: "command", help: "command number of the step, as shown by describe" },
-      unencrypted: {
-        kind: "flag",
-        option: "unencrypted",
-        help: "store an unencrypted value even though the handler encrypts its values",
-      },
+      unencrypted: UNENCRYPTED,
       dryRun: { kind: "flag", option: "dry-run", help: "only report which step would receive the result" },
     },
     notBoth: ["step", "command"],
@@ -375,12 +406,29 @@ const INVOCATION_ACTIONS = {
         done: "Stopped waiting.",
         question: {
           title: "Stop waiting for the cancelled callees?",
-          text: "The undo steps run and the key is released, although the callees can still have effects.",
+          text: "The undo steps run, unless retries were exhausted. The key is released, although the callees can still have effects.",
           yes: "Stop waiting",
           no: "Keep waiting",
         },
       },
     ],
+  },
+  "record-outcome": {
+    title: "Record outcome",
+    past: "updated",
+    unchanged: "already has that outcome",
+    appliesTo: ["completed"],
+    role: "operator",
+    isBulk: false,
+    fields: {
+      step: { kind: "step", isArgument: true, isRequired: true, help: "name or command number of the step" },
+      outcome: { kind: "outcome", isArgument: true, isRequired: true, help: "no-effect, done or undone" },
+      value: { kind: "value", option: "value", help: "result of a step that is done" },
+      unencrypted: UNENCRYPTED,
+    },
+    sample: { step: 1, outcome: "done" },
+    // The console offers the action for each step of the journal.
+    offers: [],
   },
 } as const satisfies Readonly<Record<string, ActionInfo>>;
 

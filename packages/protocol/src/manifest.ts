@@ -99,7 +99,7 @@ export type HandlerManifest = HandlerOptions & {
   readonly inputSchema?: unknown;
   readonly outputSchema?: unknown;
   readonly certain?: CertainSchemas;
-  /** The names that the handler's own source text passes to `ctx.since`. */
+  /** The `ctx.since` names that an older SDK found in the handler's source text. */
   readonly since?: readonly string[];
   /**
    * Present if the handler has a tag function. Maps each tag name to its JSON path in the input, or to null if the function
@@ -107,10 +107,18 @@ export type HandlerManifest = HandlerOptions & {
    */
   readonly tags?: Readonly<Record<string, string | null>>;
   readonly schedules?: readonly DeclaredSchedule[];
+  /** The handler's former names, as "service/handler". The manifest also has a handler for each. See `renames.ts`. */
+  readonly renamedFrom?: readonly string[];
   /** The handler receives the request body as bytes, with any content type. See `raw-input.ts`. */
   readonly isRaw?: true;
   /** The deployment must verify each request before the server accepts it. See `verification.ts`. */
   readonly verifies?: true;
+  /** The lowercase names of the request headers that only the verifier receives. */
+  readonly secretHeaders?: readonly string[];
+  /** The server queues a send that cannot be verified immediately, instead of rejecting it. */
+  readonly queuesUnverified?: true;
+  /** The content type with which the ingress sends a string result to a webhook's sender, instead of encoding it as JSON. */
+  readonly responseType?: string;
   /** The lowercase name of the request header that contains the idempotency key. */
   readonly idempotencyHeader?: string;
   /** The names of the events that start the handler. */
@@ -178,6 +186,8 @@ export type EndpointManifest = {
   readonly takesPassed?: true;
   /** The SDK reads `FAILURE_HEADER`, so its handlers can be failure handlers. It also supports strict cancellation. */
   readonly takesFailures?: true;
+  /** The SDK supports `kept` in Start. */
+  readonly takesKeptCommands?: true;
   /** The endpoint has interceptors, which need `trace` in Start. */
   readonly needsTrace?: true;
   /** The SDK can run a replay check on a journal without executing anything. See `verdict.ts`. */

@@ -2,9 +2,8 @@
  * The messages of a session, which the engine and the SDK exchange during one attempt.
  *
  * All transports share one message model. The in-process transport passes these objects unchanged. The native and Restate
- * transports encode them with `message-codec.ts`. Type codes and field meanings follow the Restate service protocol V5-V7,
- * so that the same engine can serve every Restate SDK. Holdfast extensions use code ranges that the Restate protocol leaves
- * free. They are sent only on the native and in-process transports.
+ * transports encode them with `message-codec.ts`. Type codes and field meanings follow the Restate service protocol V5-V7.
+ * Holdfast extensions use code ranges that this protocol leaves free, and are never sent to a Restate SDK.
  *
  * A command or notification is stored in the journal as its type code and its encoded body, byte for byte as it arrived.
  */
@@ -12,13 +11,17 @@
 import type { AttemptTrace } from "./attempt-trace.ts";
 import type { CancelReason } from "./cancellation.ts";
 import type { CommandMeta, Header } from "./command-meta.ts";
+import type { InvalidEvent } from "./events.ts";
 import {
   ExtensionType,
   type ExtensionCommand,
   type StepOutputMessage,
   type StepStoppedMessage,
 } from "./extension-messages.ts";
+import type { Failure } from "./failure.ts";
+import type { KeptCommand } from "./kept-commands.ts";
 import type { Queueing } from "./queue-options.ts";
+import type { RetainedData } from "./retained-data.ts";
 import type { KeptKeys } from "./step-keys.ts";
 import type { SuspendOptions, SuspensionFlags } from "./suspend-options.ts";
 import type { Tags } from "./tags.ts";
@@ -94,13 +97,7 @@ export const CANCEL_SIGNAL = 1;
 export const SCHEMA_SIGNAL = 16;
 export const FIRST_AWAKEABLE_SIGNAL = 17;
 
-/** A terminal failure as it is journaled and shown to callers. `code` is an HTTP-like status (500 by default, 409 for cancel). */
-export type Failure = {
-  readonly code: number;
-  readonly message: string;
-  /** Arbitrary pairs. The SDK stores an error's name, stack, cause and own data under keys prefixed with "holdfast.". */
-  readonly metadata?: ReadonlyArray<readonly [key: string, value: string]>;
-};
+export type { Failure };
 
 /** The "holdfast.code" metadata value of the failure with which the SDK rejects a handler's input. */
 export const INPUT_REFUSED = "input-invalid";
@@ -152,6 +149,15 @@ export type StartMessage = FlowControl & {
   readonly idempotencyKey?: string;
   /** The idempotency keys of steps, if they do not all start with `invocationId`. */
   keptKeys?: KeptKeys;
+  /** The commands that a restart keeps beyond its copied journal. Requires `takesKeptCommands` in the manifest. */
+  kept?: readonly KeptCommand[];
+  /** The length of the journal when an attempt last ended without a suspension. Its open steps may have been executing. */
+  failedEntries?: number;
+  /**
+   * The length of the journal when an attempt was last lost, or 0 if none was. Such an attempt may have executed steps whose
+   * commands are not in the journal. Older engines send neither this field nor `failedEntries`.
+   */
+  lostEntries?: number;
   /** Index of the first awakeable, if it is not `FIRST_AWAKEABLE_SIGNAL`. */
   firstAwakeable?: number;
   /** The deployment that recorded the earlier entries, or "" if it is the current one. Used in mismatch reports. */
@@ -167,6 +173,8 @@ export type StartMessage = FlowControl & {
   takesSchemaNotes?: true;
   /** The engine supports `CancelCalls` and `EndCalls`. Older engines do not. */
   endsCalls?: true;
+  /** The journal records strict cancellation. See `strict-support.ts`. */
+  isStrict?: true;
   /** The schemas that the handler had when the invocation was accepted. */
   acceptedBy?: SchemaFingerprints;
   /** The handler has schemas, and its code may have been replaced since the invocation was accepted. */
@@ -175,6 +183,8 @@ export type StartMessage = FlowControl & {
   passedEntries?: number;
   /** The number of entries sent to the attempt that recorded the last command. Some of them might not have arrived. */
   givenEntries?: number;
+  /** The code at the deployment's address may have changed since the last command was recorded. */
+  mayBeReplaced?: true;
   /** Set if a rate limit applies. When a step retry is due, the SDK then ends the attempt instead of retrying within it. */
   isMetered?: true;
   /** Present if the manifest has `needsTrace`. */
@@ -189,11 +199,13 @@ export type StartMessage = FlowControl & {
 };
 
 /** Asks a replay check to simulate waking the invocation, and to run the handler up to its next step. */
-export type LookAhead = {
+export type LookAhead = RetainedData & {
   /** Start of the simulated clock, in milliseconds since the Unix epoch. */
   readonly now: number;
   /** The settled promises of the workflow. Absent if they are unknown. */
   readonly promises?: ReadonlyArray<readonly [name: string, result: Result]>;
+  /** The start times of the pending sleeps. Absent if there are none, or if the server is older. */
+  readonly sleeps?: ReadonlyArray<readonly [completionId: number, startedAt: number]>;
 };
 
 /** Short strings that change when a handler's schemas change. "" if the handler has no such schema, or if it is unknown. */
@@ -207,7 +219,10 @@ export type SchemaFingerprints = { readonly input: string; readonly promises: st
 export type SchemaNote = {
   /** Identifies the value, such as "input". The newest note for a subject wins. */
   readonly subject: string;
-  /** The fingerprint of the schema. A `ctx.since` note has a void result and stores its `SinceState` here instead. */
+  /**
+   * The fingerprint of the schema. A `ctx.since` note has a void result and stores "true" or "false" here instead. Older SDKs
+   * also stored "known" for a name that the handler contained but had not reached.
+   */
   readonly schema: string;
   /** Set if the schema returned a promise. */
   readonly isAsync?: true;
@@ -224,13 +239,20 @@ export type ProposeSchemaNoteMessage = {
   readonly result: Result;
 };
 
+/** Returns the subject of the note that records the start of an `atMostOnce` step. */
+export function stepStartSubject(completionId: number): string {
+  return `start of step ${completionId}`;
+}
+
 /** Returns the subject of the note for an awakeable's schema. Its result is a `CertainSchema` as JSON, or void if none. */
 export function awakeableSchemaSubject(signalIndex: number): string {
   return `schema of awakeable ${signalIndex}`;
 }
 
-/** The recorded result of `ctx.since`. "known" means that the code contains the name but has not evaluated it yet. */
-export type SinceState = "known" | "true" | "false";
+/** Returns true unless the last command is known to come from the deployment and the release that run this attempt. */
+export function mayFollowOtherCode({ recordedOn, mayBeReplaced, isTrial }: StartMessage): boolean {
+  return recordedOn !== "" || mayBeReplaced === true || isTrial === true;
+}
 
 const SINCE_PREFIX = "since ";
 
@@ -273,13 +295,12 @@ export type ErrorMessage = {
   /** Overrides the delay before the next attempt. That attempt does not count against the retry policy's limit. */
   readonly nextRetryDelayMs?: number;
   readonly behavior: ErrorBehavior;
-  /**
-   * Holdfast extension: the notifications that the handler is waiting for, other than the failed step's result. If one
-   * arrives, the next attempt starts even if the retry is not due yet.
-   */
+  /** Holdfast extension: what the handler awaits besides the failed step. If it arrives, the next attempt starts early. */
   readonly awaiting?: AwaitingSet;
   /** Holdfast extension: the SDK had received a cancellation when the attempt failed. Older SDKs do not set this. */
   readonly sawCancel?: true;
+  /** Holdfast extension: the events of the input batch that caused the error. The engine may fail them and retry the others. */
+  readonly invalidEvents?: readonly InvalidEvent[];
 };
 
 /** Ends an attempt and the invocation, with the last Output as the outcome (empty success when there was none). */

@@ -8,4 +8,5 @@ export const NEGOTIATED_OPTIONS = {
   timeoutMs: "timeout",
   onFailure: "onFailure",
   cancelOn: "cancelOn",
+  renamedFrom: "renamedFrom",
 } as const;

@@ -1,4 +1,5 @@
 /** Describes how a handler behaves beyond the end of its journal, in a form that allows two code versions to be compared. */
+import { isEventQuery, type EventQuery } from "./retained-data.ts";
 
 /** The result of a look-ahead. A wait for external input is written as "signal:NAME", "promise:NAME" or "awakeable:INDEX". */
 export type Outlook = {
@@ -19,22 +20,24 @@ export type Outlook = {
   readonly current: readonly string[];
   /** All waits that were encountered during the look-ahead. */
   readonly waits: readonly string[];
-  /** The waits that may follow the end of the look-ahead, because the handler has started them or its source text names them. */
+  /** The waits that may follow the end of the look-ahead, because the handler has started them. */
   readonly ahead: readonly string[];
   /** The signals that have arrived but that the handler has not consumed, each with a count. */
   readonly untaken: ReadonlyArray<readonly [wait: string, count: number]>;
+  /**
+   * The stored values that a schema rejected during the look-ahead, such as `signal "paid"`. Absent if the SDK is too old to
+   * report them. Such an SDK also reads neither retained events nor lists.
+   */
+  readonly rejected?: readonly string[];
+  /** True if the handler received a retained event or read a list during the look-ahead. */
+  readonly hasReadRetained?: boolean;
+  /** The events that the handler requested and that `LookAhead.events` does not cover. Their waits stayed pending. */
+  readonly eventQueries?: readonly EventQuery[];
   readonly failure?: OutlookFailure;
   readonly detour?: Detour;
-  /**
-   * The next step or call, formatted like `Detour.at`. Set only if the SDK cannot locate the step or call in a source file,
-   * and therefore cannot tell whether it is inside a catch or finally block.
-   */
-  readonly unlocatedWork?: string;
-  /** The values that completed steps capture from the handler's variables. Absent if they capture none. */
-  readonly stepValues?: readonly StepValues[] | "unreadable";
-  /** Set if some completed steps are missing from `stepValues`, because a limit was reached or a value could not be read. */
-  readonly hasUnreadSteps?: true;
-  /** The verdict to use if no other problem is found, for example because the order of random values cannot be confirmed. */
+  /** The next send and the next step or call, formatted like `Detour.at`. Older SDKs do not report them. */
+  readonly nextWork?: readonly string[];
+  /** The verdict to use if no other problem is found, for example because an undo was removed. */
   readonly doubt?: Doubt;
   /**
    * Set by the server on a baseline if the baseline's code replaced other code at the same address after the invocation or
@@ -45,21 +48,10 @@ export type Outlook = {
 
 /** A step or call that the handler would run next and that suggests a problem, unless the current code would run it too. */
 export type Detour = {
-  /**
-   * `catch`, `finally`: the step or call is inside such a block. `repeat`: it has the same name as a recorded step and
-   * follows it without a wait in between.
-   */
+  /** The block that contains the step or call. Only older SDKs report `repeat`, which is ignored. */
   readonly kind: "catch" | "finally" | "repeat";
   /** The step or call, such as "`refund`". */
   readonly at: string;
-};
-
-export type StepValues = {
-  readonly name: string;
-  /** The 0-based index among the steps with this name. */
-  readonly index: number;
-  /** A hash of each primitive value, by a path such as "item.sku". */
-  readonly hashes: ReadonlyArray<readonly [path: string, hash: number]>;
 };
 
 export type Doubt = {
@@ -87,36 +79,39 @@ const ENDS: ReadonlySet<unknown> = new Set(["return", "error", "wait", "step"]);
 
 /** Validates an outlook that another program has sent. */
 export function isOutlook(value: unknown): value is Outlook {
-  const { end, current, waits, ahead, untaken, failure, doubt, detour, stepValues } = {
+  const {
+    end,
+    current,
+    waits,
+    ahead,
+    untaken,
+    failure,
+    doubt,
+    detour,
+    nextWork = [],
+    rejected = [],
+    eventQueries = [],
+  } = {
     ...(value as object),
   } as Record<string, unknown>;
   return (
     ENDS.has(end) &&
-    [current, waits, ahead].every((list) => Array.isArray(list) && list.every(isString)) &&
+    [current, waits, ahead, nextWork, rejected].every(
+      (list) => Array.isArray(list) && list.every(isString),
+    ) &&
+    Array.isArray(eventQueries) &&
+    eventQueries.every(isEventQuery) &&
     Array.isArray(untaken) &&
     untaken.every((entry) => Array.isArray(entry) && isString(entry[0]) && typeof entry[1] === "number") &&
     (failure === undefined || isFailure(failure)) &&
     (doubt === undefined || isDoubt(doubt)) &&
-    (detour === undefined || isDetour(detour)) &&
-    (Array.isArray(stepValues)
-      ? stepValues.every(isStepValues)
-      : (stepValues ?? "unreadable") === "unreadable")
+    (detour === undefined || isDetour(detour))
   );
 }
 
 function isFailure(value: unknown): boolean {
   const { name, message = "", place = "", timers } = { ...(value as object) } as Record<string, unknown>;
   return [name, message, place].every(isString) && typeof timers === "number";
-}
-
-function isStepValues(value: unknown): boolean {
-  const { name, index, hashes } = { ...(value as object) } as Record<string, unknown>;
-  return (
-    typeof name === "string" &&
-    typeof index === "number" &&
-    Array.isArray(hashes) &&
-    hashes.every((entry) => Array.isArray(entry) && typeof entry[0] === "string")
-  );
 }
 
 function isDetour(value: unknown): boolean {

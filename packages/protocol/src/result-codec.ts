@@ -4,6 +4,7 @@ import type { CommandMeta, Failure, Header, Result } from "./message.ts";
 import type { ProtobufReader } from "./protobuf-reader.ts";
 import type { ProtobufWriter } from "./protobuf-writer.ts";
 import { ProtocolError } from "./protocol-error.ts";
+import { STEP_ROLES } from "./step-role.ts";
 
 /** The same type with its properties assignable, for a message that is being read field by field. */
 export type Mutable<T> = { -readonly [K in keyof T]: T[K] };
@@ -23,6 +24,8 @@ const POSITIONS_FIELD = 108;
 const UNDOES_FIELD = 109;
 const CANCELLATION_FIELD = 110;
 const CLEANUP_FIELD = 111;
+const ROLE_FIELD = 112;
+const KEPT_FIELD = 113;
 
 /** Field numbers of a result's variants in one message; 0 where the message has no such field. */
 export type ResultFields = { readonly void: number; readonly value: number; readonly failure: number };
@@ -111,6 +114,8 @@ export function writeMeta(writer: ProtobufWriter, meta: CommandMeta): void {
   if (meta.cancellation !== undefined)
     writer.uint32(CANCELLATION_FIELD, meta.cancellation === "once" ? 1 : 2);
   if (meta.isCleanup === true) writer.bool(CLEANUP_FIELD, true);
+  if (meta.role !== undefined) writer.presentUint32(ROLE_FIELD, STEP_ROLES.indexOf(meta.role));
+  if (meta.isKept === true) writer.bool(KEPT_FIELD, true);
 }
 
 /** Reads the field that `reader.next()` returned into `meta`, or skips it. An empty name is treated as absent. */
@@ -143,6 +148,12 @@ export function readMeta(reader: ProtobufReader, field: number, meta: Mutable<Co
       return;
     case CLEANUP_FIELD:
       if (reader.bool()) meta.isCleanup = true;
+      return;
+    case ROLE_FIELD:
+      meta.role = STEP_ROLES[reader.uint32()] ?? "step";
+      return;
+    case KEPT_FIELD:
+      if (reader.bool()) meta.isKept = true;
       return;
     case UNDOES_FIELD:
       meta.undoes = reader.uint32();

@@ -60,7 +60,11 @@ export type ScheduleFields = Omit<ScheduleOptions, "every" | "start" | "end" | "
 export type ScheduleSettings = ScheduleFields & { readonly service: string; readonly handler: string };
 
 /** A schedule in a manifest. `name` distinguishes several schedules of one handler. */
-export type DeclaredSchedule = ScheduleFields & { readonly name?: string };
+export type DeclaredSchedule = ScheduleFields & {
+  readonly name?: string;
+  /** The full former names of the schedule. Those that follow from the handler's former names are not listed. */
+  readonly renamedFrom?: string | readonly string[];
+};
 
 /** New values for some options. `null` removes a value, so that the declared value or the default applies again. */
 export type ScheduleChanges<Fields = ScheduleOptions> = {

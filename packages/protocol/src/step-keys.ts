@@ -18,6 +18,8 @@ export type KeptKeys = {
    * same name.
    */
   readonly steps: ReadonlyArray<readonly [name: string, occurrence: number, key: string]>;
+  /** The inherited keys under which an earlier invocation may have had an effect. A failed step with such a key is unknown. */
+  readonly unknown?: readonly string[];
 };
 
 export class StepKeys {

@@ -21,6 +21,12 @@ export const streamErrors = {
     message: "The stream token does not allow {action}",
     hint: "Check the options cancel and invocationId with which your backend creates the token.",
   },
+  "list-not-found": {
+    status: 404,
+    source: "admin",
+    message: '{service}/{key} has no list "{name}"',
+    hint: "Check the name and the scope. A list exists only while it has items.",
+  },
   "backend-required": {
     status: 403,
     source: "ingress",

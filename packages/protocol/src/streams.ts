@@ -30,6 +30,7 @@ export type StreamOutcome = "succeeded" | "failed" | "cancelled";
  * - `recorded`: the step succeeded. Keep the items.
  * - `stopped`: the invocation was cancelled during the step. Keep the items.
  * - `withdrawn`: the execution failed or was interrupted. Discard the items.
+ * - `failed`: replaces `withdrawn` in a stream with the option `keepFailed`. Keep the items.
  *
  * `end` follows the last item of an invocation. `trimmed` reports that retention has removed items before the first one that
  * the reader receives.
@@ -42,7 +43,7 @@ export type StreamEvent<Item = unknown> = { readonly id: string } & (
       readonly value: Item;
     }
   | {
-      readonly type: "recorded" | "stopped" | "withdrawn";
+      readonly type: "recorded" | "stopped" | "withdrawn" | "failed";
       readonly invocationId: string;
       readonly execution: number;
     }

@@ -1,21 +1,25 @@
-/** An older SDK ignores the cancellation rule in a journal, so it must not continue a strict invocation. */
-import type { EndpointManifest } from "./manifest.ts";
+/**
+ * An older SDK ignores the cancellation rule in a journal, so it must not continue a strict invocation. A stored manifest does not
+ * say which SDK serves an attempt. The Start message of a strict invocation is therefore encoded so that an older SDK reads it as a
+ * replay check of a handler that does not exist. That SDK runs no code and records nothing, even after a cancellation.
+ */
+import { INCOMPATIBLE_CODE } from "./attempt-error-codes.ts";
 import { decodeMessage } from "./message-codec.ts";
-import { isCommandType, MessageType, type Command } from "./message.ts";
-import type { Objection } from "./verdict.ts";
+import { ErrorBehavior, isCommandType, MessageType, type Command, type ErrorMessage } from "./message.ts";
 
-type Entry = { readonly type: number; readonly body: Uint8Array };
-
-export const STRICT_UNSUPPORTED: Objection = {
-  kind: "stops",
-  cause: "sdk",
-  reason: "the invocation uses strict cancellation, and the SDK of the new code is too old to support it",
-  edit: "Upgrade the SDK that the new code uses, and register the deployment again",
+/** Replaces a verdict in response to an attempt. It is retried, because another replica may already have been upgraded. */
+export const STRICT_UNSUPPORTED: ErrorMessage = {
+  type: MessageType.Error,
+  code: INCOMPATIBLE_CODE,
+  message:
+    "The deployment's SDK is too old for the strict cancellation of this invocation. Upgrade the SDK, or resume the invocation on another deployment",
+  stacktrace: "",
+  behavior: ErrorBehavior.Retry,
 };
 
-/** Reads the journal only for an older SDK. */
-export function losesStrictness(manifest: EndpointManifest, readJournal: () => readonly Entry[]): boolean {
-  if (manifest.takesFailures === true || manifest.restate !== undefined) return false;
-  const first = readJournal().find(({ type }) => isCommandType(type) && type !== MessageType.Input);
+export function isStrictJournal(
+  journal: ReadonlyArray<{ readonly type: number; readonly body: Uint8Array }>,
+): boolean {
+  const first = journal.find(({ type }) => isCommandType(type) && type !== MessageType.Input);
   return first !== undefined && (decodeMessage(first.type, first.body) as Command).cancellation === "strict";
 }

@@ -25,22 +25,11 @@ export type Verdict = (Objection | { readonly kind: "goes-on" }) & {
   readonly outlook?: Outlook;
   /** The invocation is compatible only because it fails in the same way with its current code. */
   readonly failsAlready?: true;
-  /**
-   * Set if no objection was found, but some values of completed steps were not compared with the current code. The verdict
-   * is unknown if the comparison was skipped only because the current code is unreachable, and compatible otherwise. With
-   * either verdict, an operator's move or rollback includes the invocation.
-   */
-  readonly valuesNotCompared?: true;
   /** The current code was needed for a comparison but did not respond, so a later check may give a different verdict. */
   readonly isProvisional?: true;
   /**
-   * The verdict is unknown only because a completed step used a different value. Repeat the check, and pass both verdicts to
-   * `conclude`.
-   */
-  readonly valuesDiffer?: true;
-  /**
-   * The verdict is unknown only because the SDK is too old to support look-ahead. The journal itself replayed without a
-   * mismatch.
+   * The journal replayed without a mismatch, but the SDK is too old to support look-ahead. The verdict is unknown unless the
+   * subject has `isAtCommand`.
    */
   readonly replays?: true;
 };
@@ -70,7 +59,7 @@ export type ObjectionCause =
   | "other-arguments"
   /**
    * A random value, awakeable or signal that the invocation has already used would, or might, be assigned to a different
-   * `ctx` call in the new code. Also used if a completed step used a different value.
+   * `ctx` call in the new code.
    */
   | "other-values"
   /** A step that the invocation has started no longer has an undo function. */
@@ -101,7 +90,7 @@ export type ObjectionCause =
 export const GOES_ON: Verdict = { kind: "goes-on" };
 
 /** The code of the Error message that ends a replay check. Its `message` is the verdict as JSON. */
-const VERDICT_CODE = 572;
+export const VERDICT_CODE = 572;
 /** The maximum length of each string in a verdict, in characters. */
 const TEXT_MAX = 1_000;
 
@@ -170,6 +159,13 @@ export type TrialSubject = {
   readonly handler: string;
   readonly kind: HandlerKind;
   readonly usesRestateSdk: boolean;
+  /**
+   * Set if the invocation is at a recorded step, or is suspended on recorded commands only, and has no named signal that new
+   * code could miss. A replay without a look-ahead then compares everything that the invocation is waiting for.
+   */
+  readonly isAtCommand?: true;
+  /** Set for an open batch, and for a batch that has not started. */
+  readonly isBatch?: true;
   /** Present if the subject is the next run of a schedule. */
   readonly schedule?: { readonly name: string; readonly hasKey: boolean; readonly isDeclared: boolean };
 };
@@ -183,6 +179,15 @@ export function verdictOfManifest(manifest: EndpointManifest, subject: TrialSubj
   const objection = subject.schedule && scheduleObjection(subject, subject.schedule.hasKey, now?.kind);
   if (objection !== undefined) return objection;
   if (now === undefined) return handlerGone(subject);
+  if (subject.isBatch === true && now.batch === undefined) {
+    const reason = "the input is a batch of events, but the handler no longer has the option batch";
+    return {
+      kind: "stops",
+      cause: "handler-kind",
+      reason,
+      edit: "Keep the option until the open batches have completed",
+    };
+  }
   if (usesRestateSdk || manifest.restate !== undefined) {
     const reason = "Restate's SDKs cannot replay a journal without executing steps";
     const edit =

@@ -13,6 +13,8 @@ import { ErrorBehavior, MessageType, type ErrorMessage, type SdkMessage } from "
 export const VERIFY_SUFFIX = ".verify";
 /** In the Input of a verification: the server's time when it received the request, in epoch milliseconds. */
 export const RECEIVED_AT_HEADER = "x-holdfast-received-at";
+/** In the Input of a verification: the path and query of the request. Older servers omit it. */
+export const URL_HEADER = "x-holdfast-url";
 /** In the Input of an invocation: the request passed verification. The ingress strips this header from requests. */
 export const VERIFIED_HEADER = "x-holdfast-verified";
 
@@ -37,6 +39,11 @@ export function isDeliveryId(id: unknown): id is string {
   return typeof id === "string" && id !== "" && !/[\p{Cc}\p{Cs}\uffff]/u.test(id);
 }
 
+/** Returns true for a content type that is safe to send as a header, such as "text/xml; charset=utf-8". */
+export function isResponseType(type: unknown): type is string {
+  return typeof type === "string" && /^[\w.+-]{1,100}\/[\w.+-]{1,100}(?:;[\w .+=;-]{1,100})?$/.test(type);
+}
+
 /** Returns only the known fields of a verifier's result, or undefined if the result is malformed. */
 export function verificationOf(result: unknown): Verification | undefined {
   const { ok, id, reason } = (result ?? {}) as Readonly<Record<string, unknown>>;
@@ -56,9 +63,14 @@ export function verificationMessage(verification: Verification | undefined): Err
   };
 }
 
+/** Returns true if the SDK has processed a verification, with or without a result. */
+export function isVerificationResponse(message: SdkMessage): message is ErrorMessage {
+  return message.type === MessageType.Error && message.code === VERIFICATION_CODE;
+}
+
 /** Reads the response to a verification, which comes from another program. Returns undefined if it contains no result. */
 export function verificationIn(message: SdkMessage): Verification | undefined {
-  if (message.type !== MessageType.Error || message.code !== VERIFICATION_CODE) return undefined;
+  if (!isVerificationResponse(message)) return undefined;
   try {
     return verificationOf(JSON.parse(message.message));
   } catch {

@@ -178,6 +178,9 @@ export interface Context {
    * const { by } = await approval.promise;
    */
   awakeable<Value = unknown>(): Awakeable<Value>;
+  /** The name is recorded, so a replay fails if named awakeables are swapped. */
+  awakeable<Value = unknown>(name: string): Awakeable<Value>;
+  awakeable<Schema extends StandardSchema>(name: string, schema: Schema): Awakeable<OutputOf<Schema>>;
   awakeable<Schema extends StandardSchema>(schema: Schema): Awakeable<OutputOf<Schema>>;
   /** Resolves an awakeable with a value. Only the first call to settle it has an effect. */
   resolveAwakeable(id: string, value?: unknown): void;
@@ -230,8 +233,12 @@ export interface Context {
    */
   stream<Item = unknown>(name: string, options?: StreamOptions): StreamWriter<Item>;
 
+  /** Like `random()`. The name is recorded, so a replay fails if named calls are swapped. */
+  random(name: string): number;
   /** A random number in [0, 1), the same on every replay. */
   random(): number;
+  /** Like `uuid()`. The name is recorded, so a replay fails if named calls are swapped. */
+  uuid(name: string): string;
   /** A random UUID (version 4), the same on every replay. */
   uuid(): string;
 
@@ -360,6 +367,20 @@ export interface RunOptions<Output> {
    * was interrupted.
    */
   readonly undo?: Undo<Output> | UndoOptions<Output>;
+  /**
+   * Also runs `undo` if the step failed with an unknown outcome, for example after a network error. The function then receives
+   * `undefined`. Defaults to the option of the handler or the service, or else to false.
+   */
+  readonly undoIfUnknown?: boolean;
+  /** Declares that the step is safe to repeat, and neither reverses nor replaces another step. A restart can then run it again. */
+  readonly repeatable?: boolean;
+  /**
+   * Records the start of the step before its function runs. After an interruption or an error that is not a TerminalError, the step
+   * throws a TerminalError with the code "step-outcome-unknown" instead of running again.
+   */
+  readonly atMostOnce?: boolean;
+  /** Validates the step's result. If a later release's schema rejects a recorded result, that release is incompatible. */
+  readonly output?: StandardSchema<unknown, NoInfer<Output>>;
 }
 
 /** A function that compensates for a step. */

@@ -40,7 +40,13 @@ export type {
 export type { FailedInvocation } from "./definition/failure-options.ts";
 export type { AttemptRetryOptions, ExecutionOptions } from "./definition/options.ts";
 export { raw } from "./definition/raw.ts";
-export type { Verifier, WebhookOptions, WebhookRequest } from "./definition/webhook-options.ts";
+export {
+  verifier,
+  type Verifier,
+  type VerifierSettings,
+  type WebhookOptions,
+  type WebhookRequest,
+} from "./definition/webhook-options.ts";
 export { hmacMatches, type HmacCheck } from "./webhooks/hmac.ts";
 export {
   verifyGitHub,

@@ -3,11 +3,14 @@ import type { Duration } from "@holdfast/protocol";
 
 /** Writes to a stream. */
 export interface StreamWriter<Item = unknown> {
-  /** Appends an item of up to 1 MiB. Does not wait for the server or for readers. */
+  /**
+   * Appends an item of up to 1 MiB. Does not wait for the server or for readers. An invalid item does not throw, but fails the
+   * step's execution, or the attempt if it is written outside a step.
+   */
   readonly write: (item: Item) => void;
 }
 
-/** Options of a stream. A limit stays in effect until another writer changes it. */
+/** Options of a stream. Except for `scope`, an option stays in effect until another writer changes it. */
 export interface StreamOptions {
   /** Defaults to the scope of the invocation. "" means no scope. */
   readonly scope?: string;
@@ -15,6 +18,8 @@ export interface StreamOptions {
   readonly retention?: Duration;
   /** The size in bytes above which the oldest items are removed. Defaults to the server's `limits.streamBytesMax`. */
   readonly bytesMax?: number;
+  /** If true, the items of a failed or interrupted execution are kept, and a `failed` event marks them. Default: false. */
+  readonly keepFailed?: boolean;
 }
 
 /** Options of `ctx.emit`. */

@@ -62,6 +62,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["schedule-rows.ts", "The rows and record payloads of schedules"],
     ["task-rows.ts", "The remaining work of large cancellations, kills, completions and deadlock searches"],
     ["backlog-rows.ts", "The queues of the backlog and the circuit breakers of deployments"],
+    ["inheritance-rows.ts", "What a restart inherits from its original"],
     ["release-rows.ts", "The release history of a service"],
     ["placement.ts", "Maps IDs and keys to partitions"],
     ["limits.ts", "The settings and limits of the state machine"],

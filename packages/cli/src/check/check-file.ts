@@ -2,18 +2,19 @@
 import {
   CheckTally,
   conclude,
+  EVENT_ROUNDS_MAX,
   isReplacedSchedule,
-  losesStrictness,
+  LACKS_EVENTS,
   needsBaseline,
-  STRICT_UNSUPPORTED,
   verdictOfManifest,
   type CheckReport,
+  type EndpointManifest,
   type JournalLine,
   type Verdict,
 } from "@holdfast/protocol";
 
 import type { Environment } from "../environment.ts";
-import { framesOf, type Deferred, type JournalSource } from "./journals.ts";
+import type { Deferred, JournalSource } from "./journals.ts";
 import { JudgeProcess } from "./judge-process.ts";
 
 /**
@@ -24,11 +25,6 @@ const OPEN_MAX = 500;
 const OPEN_LENGTH_MAX: number = 64 * 1024 * 1024;
 
 export class FileCheck {
-  /**
-   * True if, for some invocation, the check found no problem but did not compare the step values. The verdict of such an
-   * invocation may be unknown.
-   */
-  hasUncomparedValues = false;
   readonly #file: string;
   readonly #environment: Environment;
   readonly #tally = new CheckTally();
@@ -45,10 +41,10 @@ export class FileCheck {
    * process.
    */
   #orphans: JournalLine[] | undefined;
-  /** The lines that need a baseline. Defined only while baselines can still be requested from the source. */
+  /** The lines that need a baseline or events. Defined only while these can still be requested from the source. */
   #deferred: Deferred[] | undefined;
-  /** The first verdict of each line whose replay check is being repeated. */
-  readonly #firstVerdicts = new WeakMap<JournalLine, Verdict>();
+  /** The lines that were deferred in the previous pass, by ID. */
+  #repeated: ReadonlyMap<string, Deferred> = new Map();
   #seen = 0;
   #wake: () => void = () => {};
 
@@ -59,20 +55,22 @@ export class FileCheck {
   }
 
   /**
-   * Checks all journals. If a verdict depends on a baseline from the currently deployed code, the journal is read again with
-   * that baseline and checked a second time.
+   * Checks all journals. If a verdict depends on a baseline from the currently deployed code, or on retained events, the
+   * journal is read again with that data and checked again.
    */
   async run(
     { lines, withBaselines }: JournalSource,
     onProgress: (count: number) => void,
   ): Promise<CheckReport> {
     try {
-      const deferred: Deferred[] = [];
-      this.#deferred = withBaselines && deferred;
-      await this.#judgeAll(lines, onProgress);
-      this.#deferred = undefined;
-      if (withBaselines !== undefined) await this.#judgeAll(withBaselines(deferred), onProgress);
-      return this.#tally.report();
+      for (let round = 0, next = lines; ; round++) {
+        const deferred: Deferred[] = [];
+        this.#deferred = round < EVENT_ROUNDS_MAX ? withBaselines && deferred : undefined;
+        await this.#judgeAll(next, onProgress);
+        if (withBaselines === undefined || deferred.length === 0) return this.#tally.report();
+        this.#repeated = new Map(deferred.map((each) => [each.id, each]));
+        next = withBaselines(deferred);
+      }
     } finally {
       this.#process.stop();
     }
@@ -82,9 +80,7 @@ export class FileCheck {
     const manifest = await this.#process.manifest;
     const services = new Set(manifest.services.map(({ name }) => name));
     for await (const line of lines) {
-      const verdict = losesStrictness(manifest, () => framesOf(line))
-        ? STRICT_UNSUPPORTED
-        : verdictOfManifest(manifest, line);
+      const verdict = verdictOfManifest(manifest, line);
       if (!services.has(line.service)) this.#tally.addOther(line);
       else if (isReplacedSchedule(manifest, line)) continue;
       else if (verdict === undefined) this.#judge(line);
@@ -97,15 +93,27 @@ export class FileCheck {
 
   #conclude(line: JournalLine, verdict: Verdict): void {
     const { id, schedule, baseline } = line;
-    if (this.#deferred !== undefined && needsBaseline(verdict)) {
-      this.#deferred.push({ id, ...(schedule && { schedule }) });
+    const previous = this.#repeated.get(id);
+    const queries = verdict.outlook?.eventQueries ?? [];
+    if (this.#deferred !== undefined && (queries.length > 0 || (!previous && needsBaseline(verdict)))) {
+      this.#deferred.push({
+        id,
+        ...(schedule && { schedule }),
+        events: [...(previous?.events ?? []), ...queries],
+      });
       return;
     }
-    const first = this.#firstVerdicts.get(line);
-    const concluded = conclude(first ?? verdict, baseline, schedule !== undefined, first && verdict);
-    if (concluded.valuesDiffer !== true || first !== undefined) return this.#count(line, concluded);
-    this.#firstVerdicts.set(line, verdict);
-    this.#judge(line);
+    const concluded = conclude(verdict, baseline, line);
+    this.#count(line, queries.length > 0 && concluded.kind === "goes-on" ? LACKS_EVENTS : concluded);
+  }
+
+  get manifest(): Promise<EndpointManifest> {
+    return this.#process.manifest;
+  }
+
+  /** True if the new code has crashed or blocked the child process. */
+  get hasLostProcess(): boolean {
+    return this.#fatal.size > 0;
   }
 
   #start(): JudgeProcess {
@@ -124,7 +132,7 @@ export class FileCheck {
         const culprit = this.#open.get(id ?? "") ?? first;
         this.#orphans = [...this.#open.values()].filter((line) => line !== culprit);
         if (culprit !== undefined) {
-          this.#count(culprit, { kind: "stops", cause: "hangs", reason: `the new code ${how}` });
+          this.#count(culprit, { kind: "cannot-tell", cause: "hangs", reason: `the new code ${how}` });
           this.#fatal.add(handlerOf(culprit));
         }
         this.#wake();
@@ -162,7 +170,6 @@ export class FileCheck {
 
   #count(line: JournalLine, verdict: Verdict): void {
     const { id, key, tags } = line;
-    this.hasUncomparedValues ||= verdict.valuesNotCompared === true;
     this.#tally.add(
       line,
       { id, ...(key === undefined ? {} : { key }), ...(tags === undefined ? {} : { tags }) },

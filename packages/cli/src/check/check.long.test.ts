@@ -73,7 +73,7 @@ describe("holdfast check", { concurrency: 2 }, () => {
     assert.equal(code, 1, stdout);
     assert.match(
       stdout,
-      /^5 in-flight invocations: 1 compatible, 4 incompatible, 0 unknown\.\n\n3 incompatible at `migrate` \(services-\d+\.mjs:9\): the new code calls `backup` before `migrate`\./,
+      /^5 in-flight invocations: 1 compatible, 4 incompatible, 0 unknown\.\n\n3 incompatible at `migrate` \(services-\d+\.mjs:9\): the new code calls `backup` instead of `migrate`\./,
     );
     assert.match(stdout, /customer +acme \(2\), bolt\n/);
     assert.match(stdout, /if \(ctx\.since\("backup"\)\)/);
@@ -119,11 +119,12 @@ describe("holdfast check", { concurrency: 2 }, () => {
   });
 
   it("survives a handler that exits its process, and a file that cannot be loaded", async () => {
-    const { stdout } = await run("check", version(["// before", "process.exit(3);"]), "--json");
+    const { code, stdout } = await run("check", version(["// before", "process.exit(3);"]), "--json");
+    assert.equal(code, 1);
     const { goOn, stop, cannotTell, groups } = JSON.parse(stdout);
     assert.deepEqual(
-      [goOn, stop, cannotTell, groups[0].reason],
-      [1, 1, 3, "the new code terminates the process (exit code 3)"],
+      [goOn, stop, cannotTell, groups[1].reason],
+      [1, 0, 4, "the new code terminates the process (exit code 3)"],
     );
     const { message } = await refused(
       1,

@@ -1,4 +1,4 @@
-/** The values of completed steps cannot be compared while the current code of an invocation is down. */
+/** An error after a timeout cannot be compared while the current code of an invocation is down. */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { test } from "node:test";
@@ -15,17 +15,17 @@ const { run, text, json } = harness.commands;
 const file = harness.directory.file("services.mjs");
 writeFileSync(
   file,
-  `import { service } from ${JSON.stringify(import.meta.resolve("@holdfast/sdk"))};
+  `import { service, TerminalError } from ${JSON.stringify(import.meta.resolve("@holdfast/sdk"))};
   export const shop = service("shop", { inactivityTimeout: 0, versioning: "newest" }, {
     buy: async (ctx, sku) => {
       await ctx.run("reserve", () => sku);
-      await ctx.sleep("30d");
+      if (!(await ctx.signal("paid", { timeout: "30d" })).ok) throw new TerminalError("not paid");
     },
   });`,
 );
 const { shop } = await import(pathToFileURL(file).href);
 
-test("the check passes, an operator can move an invocation, and automatic moves wait for the current code", async () => {
+test("the verdict is unknown, an operator can move an invocation, and automatic moves wait for the current code", async () => {
   const { invocations, deployments } = harness.client.admin;
   await using older = await served([shop]);
   await using newer = await served([shop]);
@@ -35,16 +35,14 @@ test("the check passes, an operator can move an invocation, and automatic moves 
   await until(async () => (await invocations.list({ status: ["suspended"] })).items.length === 2);
   await older.close();
 
-  assert.match(await text("check", file), /0 compatible, 0 incompatible, 2 unknown/);
+  assert.match((await run("check", file)).stdout, /0 compatible, 0 incompatible, 2 unknown/);
   assert.equal((await run("check", file, "--strict")).code, 1);
 
   const { deployment } = await json("deployments", "register", newer.url, "--no-check");
   // Requesting this list waits for a round of automatic moves.
   await deployments.unserved();
   assert.equal((await invocations.get(automatic)).deployment, old.id);
-  const remark = /without a full comparison of step values/;
-  assert.match((await run("invocations", "move", "--deployment", old.id, "--dry-run")).stderr, remark);
-  assert.match(await text("invocations", "move", byOperator), remark);
+  assert.match(await text("invocations", "move", byOperator, "--unchecked"), /without a compatibility check/);
 
   await using _restarted = await served([shop], Number(new URL(old.url).port));
   await until(async () => {

@@ -31,6 +31,7 @@ export const rooms = object("rooms", { inactivityTimeout: 0, versioning: "newest
   greet: handler({ on: joined, batch: { size: 2, within: "1h" } }, async (ctx, guests) => {
     await ctx.sleep("3d");
     if (guests.length !== 2 || guests[1].age !== 3) throw new TerminalError("misread");
+    await ctx.waitFor(joined, "b", { lookBack: "1h" });
     // greet
   }),
 });
@@ -76,6 +77,19 @@ describe("handlers with streams, lists and events", () => {
     assert.match(await summary(version(["// talk", "first.address.zip;"])), /1 compatible, 1 incompatible/);
   });
 
+  it("are checked with retained events, including those that only the new code waits for", async () => {
+    const next = (read: string) =>
+      version(["// talk", `(await ctx.waitFor(joined, "b")).${read}.toString();`]);
+    assert.match(await summary(next("age")), /2 compatible/);
+    assert.match(await summary(next("name")), /1 compatible, 1 incompatible/);
+    const complete = files.file("complete.jsonl");
+    await text("journals", "export", complete);
+    assert.match(
+      await summary(next("name"), "--against", complete),
+      /1 compatible, 0 incompatible, 1 unknown/,
+    );
+  });
+
   it("have no omitted field in an export", () => {
     const contents = readFileSync(omitted, "utf8");
     const decoded = [...contents.matchAll(/"\$base64":"(.*?)"/g)].map(([, bytes]) => atob(bytes));
@@ -109,8 +123,8 @@ describe("handlers with streams, lists and events", () => {
     );
     const back = ["services", "rollback", "rooms", "--because", "a test"];
     assert.match(
-      JSON.stringify(await json(...back, "--dry-run")),
-      /rooms\/greet does not subscribe to invited/,
+      (await json(...back, "--dry-run")).warnings.join(),
+      /subscription of rooms\/greet to the event "invited" will end/,
     );
     await text(...back, "--breaking", "--yes");
     await until(

@@ -12,8 +12,8 @@ import {
   decodeMessage,
   FrameDecoder,
   FrameWriter,
+  type EventQuery,
   type InvocationFilter,
-  type Frame,
   type JournalLine,
   type JournalsOptions,
   type Message,
@@ -24,10 +24,12 @@ import { ExitCode } from "../exit-code.ts";
 
 export const EXPORT_HEAD = { format: "holdfast-journals", version: 1 } as const;
 
-/** An invocation or a schedule whose verdict needs a baseline. */
-export type Deferred = Pick<JournalLine, "id" | "schedule">;
+/** An invocation or a schedule whose verdict needs a baseline or retained events. */
+export type Deferred = Pick<JournalLine, "id" | "schedule"> & { readonly events: readonly EventQuery[] };
 
 export type JournalSource = {
+  /** The server that has the journals. Absent for an export. */
+  readonly client?: Client;
   readonly lines: AsyncIterable<JournalLine>;
   /** Reads the given lines again with their baselines. Absent if the lines already include baselines. */
   readonly withBaselines?: (wanted: readonly Deferred[]) => AsyncIterable<JournalLine>;
@@ -82,8 +84,13 @@ export async function* baselinesAt(
     const some = wanted.slice(at, at + NAMED_MAX);
     const ids = some.flatMap(({ id, schedule }) => (schedule === undefined ? [id] : []));
     const schedules = some.flatMap(({ schedule }) => schedule?.name ?? []);
-    if (ids.length > 0) yield* journalsAt(client, { ids }, { baselines: true });
-    if (schedules.length > 0) yield* journalsAt(client, {}, { baselines: true, schedules });
+    const queries = some
+      .filter(({ events }) => events.length > 0)
+      .map(({ id, events }) => [id, events] as const);
+    // An older server rejects `events`, but its journals cause no queries.
+    const options = { baselines: true, ...(queries.length > 0 && { events: Object.fromEntries(queries) }) };
+    if (ids.length > 0) yield* journalsAt(client, { ids }, options);
+    if (schedules.length > 0) yield* journalsAt(client, {}, { ...options, schedules });
   }
 }
 
@@ -129,14 +136,10 @@ async function* readExport(path: string): AsyncGenerator<JournalLine, void, void
   throw invalid("is incomplete");
 }
 
-export function framesOf({ frames }: JournalLine): readonly Frame[] {
-  const bytes = new Uint8Array(Buffer.from(frames, "base64"));
-  return new FrameDecoder(ANY_SIZE).push(bytes);
-}
-
 /** Returns the Start message followed by the journal. */
-export function messagesOf(line: JournalLine): Message[] {
-  return framesOf(line).map(({ type, body }) => decodeMessage(type, body));
+export function messagesOf({ frames }: JournalLine): Message[] {
+  const bytes = new Uint8Array(Buffer.from(frames, "base64"));
+  return new FrameDecoder(ANY_SIZE).push(bytes).map(({ type, body }) => decodeMessage(type, body));
 }
 
 export function exportLine(

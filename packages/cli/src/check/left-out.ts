@@ -8,12 +8,14 @@ import {
   encodeListRange,
   encodeReceivedEvent,
   EVENTS_HEADER,
+  FAILURE_HEADER,
   joinBatch,
   MessageType,
   parseExactJson,
   splitBatch,
   type EventHeader,
   type InputCommand,
+  type ListTail,
   type Message,
   type StartMessage,
 } from "@holdfast/protocol";
@@ -85,11 +87,11 @@ export class Omission {
 
   #fromPart(part: unknown, name = ""): unknown {
     if (part instanceof Uint8Array) {
+      if (name === "received") return this.#fromWrapped(MessageType.RequestEventCompletion, part);
       const text = textOf(part);
       return text === undefined ? part : Buffer.from(this.#fromJson(text));
     }
-    if (name === "headers")
-      return (part as Pairs).map(([key, text]) => [key, this.#hasHeader(key) ? MARK_TEXT : text]);
+    if (name === "headers") return (part as Pairs).map(([key, text]) => [key, this.#fromHeader(key, text)]);
     if (name === "metadata")
       return (part as Pairs).map(([key, text]) => [
         key,
@@ -100,13 +102,28 @@ export class Omission {
         key,
         this.has(key) ? Buffer.from(MARK_TEXT) : this.#fromPart(value),
       ]);
+    if (name === "lists") return (part as ListTail[]).map((list) => this.#fromList(list));
     if (Array.isArray(part)) return part.map((item) => this.#fromPart(item));
     if (!isRecord(part)) return part;
     return Object.fromEntries(Object.entries(part).map(([key, value]) => [key, this.#fromPart(value, key)]));
   }
 
-  #hasHeader(key: string): boolean {
-    return this.#names.some((name) => name.toLowerCase() === key.toLowerCase() && this.has(name));
+  /** A look-ahead copies the items that it reads, so their markers cannot be watched. The items are dropped instead. */
+  #fromList(list: ListTail): ListTail {
+    const newest = list.items.findLastIndex((item) => {
+      const before = this.#count;
+      this.#fromPart(item);
+      return this.#count > before;
+    });
+    return { ...list, items: this.has(list.name) ? [] : list.items.slice(newest + 1) };
+  }
+
+  #fromHeader(key: string, text: string): string {
+    // The input of a failure handler has the error's data and fields in this header.
+    if (key === FAILURE_HEADER) return JSON.stringify(this.#fromPart(JSON.parse(text)));
+    return this.#names.some((name) => name.toLowerCase() === key.toLowerCase() && this.has(name))
+      ? MARK_TEXT
+      : text;
   }
 
   #fromJson(text: string): string {
@@ -143,7 +160,7 @@ export function watchMarks(part: object, onRead: () => void): void {
     if (value instanceof Uint8Array) {
       if (marksIn(value) > 0) listeners.set(value.buffer, onRead);
     } else if (name === "headers" || name === "metadata") {
-      if ((value as Pairs).some(([, text]) => text.includes(MARK_TEXT))) guard(part, name, value, onRead);
+      if ((value as Pairs).some(([, text]) => quotesMark(text))) guard(part, name, value, onRead);
     } else if (isRecord(value)) watchMarks(value, onRead);
   }
 }

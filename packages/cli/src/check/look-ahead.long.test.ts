@@ -16,6 +16,7 @@ process.on("exit", () => files[Symbol.dispose]());
 
 const OLD = `
 import { object, service, TerminalError } from ${JSON.stringify(import.meta.resolve("@holdfast/sdk"))};
+const refund = (ctx) => ctx.run("refund", () => {});
 export const carts = object("carts", { inactivityTimeout: 0 }, {
   approve: async (ctx) => {
     ctx.state.set("owner", { email: "ada@example.com" });
@@ -24,17 +25,27 @@ export const carts = object("carts", { inactivityTimeout: 0 }, {
   },
   remind: async (ctx) => {
     ctx.state.set("cart", { items: 2 });
-    const hold = "hold_" + ctx.uuid();
-    const spanId = Math.random();
-    await ctx.run("hold", () => void [spanId, hold]);
     await ctx.sleep("3d");
     const cart = await ctx.state.get("cart");
     // remind
+    try {
+      // guarded
+      await ctx.run("remind", () => {});
+    } catch (error) {
+      // A brace in a comment or a string does not end the block: }
+      if (String(error) !== "}") await refund(ctx);
+    }
   },
 });
 export const reports = service("reports", {
   digest: async (ctx, input) => {
     // digest
+    try {
+      throw new Error("caught by every version");
+    } catch {
+      ctx.send(reports.digest);
+    }
+    await ctx.run("digest", () => {});
   },
 });
 `;
@@ -78,11 +89,17 @@ describe("holdfast check", { concurrency: 2 }, () => {
       assert.match(report, /1 compatible invocation was checked only up to a wait/);
     });
 
-    it(`reports an id that a completed step used in a different format, against ${source}`, async () => {
-      const { code, stdout } = await run("check", version(["hold_", "hold-"]), "--strict", ...against);
-      assert.equal(code, 1);
-      assert.match(stdout, /1 unknown at `hold`: the new code computes a different value for `hold`/);
-    });
+    for (const [block, opening] of [
+      ["catch", "catch (error) {"],
+      ["finally", "finally { let error;"],
+    ])
+      it(`reports a new error that leads into a ${block} block as unknown, against ${source}`, async () => {
+        const file = version(["// guarded", "cart.address.zip;"], ["catch (error) {", opening]);
+        assert.match(
+          await text("check", file, ...against),
+          new RegExp(`1 unknown at .refund.: the new code enters a ${block} block`),
+        );
+      });
 
     it(`reports new errors after a sleep and in a schedule, against ${source}`, async () => {
       const file = version(
@@ -104,7 +121,7 @@ describe("holdfast check", { concurrency: 2 }, () => {
     await text("journals", "export", file, "--omit", "items,email");
     const contents = readFileSync(file, "utf8");
     assert.match(contents, /"state":\[\["cart"/);
-    assert.doesNotMatch(contents, /not approved|items\\":2|ada@|"hashes"/);
+    assert.doesNotMatch(contents, /not approved|items\\":2|ada@/);
   });
 
   it("fails if no invocation could be checked because the service was renamed", async () => {

@@ -12,6 +12,7 @@ import {
 } from "@holdfast/protocol";
 import type { ValueCodec } from "@holdfast/sdk";
 
+import { errorBlockOf } from "../check/error-blocks.ts";
 import { messagesOf } from "../check/journals.ts";
 import type { FromJudge } from "../check/judge-process.ts";
 import { guardMarks, quotesMark, watchMarks } from "../check/left-out.ts";
@@ -32,6 +33,13 @@ const LEFT_OUT: Verdict = {
   edit: "Check against the server, or read the field only inside steps",
 };
 
+const SDK_TOO_OLD: Verdict = {
+  kind: "stops",
+  cause: "sdk",
+  reason: "the invocation uses strict cancellation, and the SDK of the new code is too old to support it",
+  edit: "Upgrade the SDK that the new code uses",
+};
+
 /** An internal command that `check` starts in a child process with an IPC channel. The child exits when `check` exits. */
 export const checkServices: Command = defineCommand({
   args: [{ name: "file", help: "the services file" }],
@@ -44,9 +52,13 @@ export const checkServices: Command = defineCommand({
       const services = await loadServices(file);
       const { codec: own } = (await exportsOf(file)) as { readonly codec?: ValueCodec };
       const { inProcessEndpoint } = await sdk.load();
-      const endpoint = inProcessEndpoint(services, {
-        codec: guarded(own ?? { encode: encodeValue, decode: decodeValue }),
-      });
+      const endpoint = inProcessEndpoint(
+        services,
+        {
+          codec: guarded(own ?? { encode: encodeValue, decode: decodeValue }),
+        },
+        { errorBlockOf },
+      );
       let queue: Promise<unknown> = Promise.resolve();
       process.on("message", (line: JournalLine) => {
         // Start replays one at a time, so that `check` knows which one blocks the event loop.
@@ -84,6 +96,7 @@ async function verdictOf(endpoint: HandlerEndpoint, line: JournalLine, hasCodec:
   // Add a default `lookAhead`, because journals from an older server have neither that field nor the stored data for a
   // look-ahead.
   const trial = { lookAhead: { now: Date.now() }, ...(start as StartMessage) };
+  if (trial.isStrict === true && endpoint.manifest.takesFailures !== true) return SDK_TOO_OLD;
   const verdict = await judge(endpoint, trial, journal as JournalMessage[]);
   if (seen.mark || (verdict.kind === "stops" && quotesMark(verdict.detail))) return LEFT_OUT;
   // Report an unreadable value as unknown, because the production environment may have different encryption keys.

@@ -1,7 +1,14 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 
-import type { CheckReport } from "@holdfast/protocol";
+import { HoldfastClientError } from "@holdfast/client";
+import {
+  shownLine,
+  triggerWarnings,
+  type CheckReport,
+  type CheckTriggersResponse,
+  type EndpointManifest,
+} from "@holdfast/protocol";
 
 import { FileCheck } from "../check/check-file.ts";
 import { baselinesAt, journalsAt, journalsIn, type JournalSource } from "../check/journals.ts";
@@ -10,15 +17,17 @@ import { defineCommand, type Command } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
 import { filterOf, filterOptions, type FilterValues } from "../invocations/filter-options.ts";
+import type { Output } from "../output/output.ts";
 import { printCheck } from "../shared/check-view.ts";
 import { connectTo } from "../shared/connect-to.ts";
+import { showTriggers } from "../shared/trigger-view.ts";
 
 const PROGRESS_EVERY = 500;
 
 export const check: Command = defineCommand({
   description:
     "Replays the journal of every in-flight invocation against the file, then simulates the handler up to its next step. " +
-    "Schedules are also checked. No step, call or send is executed, but code outside steps does run. " +
+    "Schedules and open batches are also checked, and the triggers that the file changes are listed. No step, call or send is executed, but code outside steps does run. " +
     "The exit code is 1 if anything is incompatible, or if every verdict is unknown. If values are encrypted, export the codec from the file as `codec`.",
   args: [{ name: "file", help: "the services file with the new code" }],
   options: {
@@ -30,7 +39,7 @@ export const check: Command = defineCommand({
     "admin-url": { type: "string", value: "URL", help: "same as --against URL" },
     strict: {
       type: "boolean",
-      help: "also exit with 1 if a verdict is unknown, or if the file lacks the service of an invocation or schedule",
+      help: "also exit with 1 if a verdict is unknown, if a trigger is doubled, or if the file lacks the service of an invocation or schedule",
     },
     ...filterOptions,
   },
@@ -60,14 +69,47 @@ export const check: Command = defineCommand({
       if (count % PROGRESS_EVERY === 0) out.progress(`${count} journals`);
     });
     out.endProgress();
-    out.result(report, () => printCheck(out, report));
-    // Do not fail if the currently deployed code was unavailable for comparison. Otherwise, an outage would block the
-    // deployment that fixes it.
-    const isVoid = hasJudgedNothing(report) && !fileCheck.hasUncomparedValues;
+    const { triggers, warnings } = await changedTriggers(journals, await fileCheck.manifest, out);
+    out.result({ ...report, ...(triggers.length > 0 && { triggers }), ...(warnings && { warnings }) }, () => {
+      printCheck(out, report);
+      showTriggers(triggers, out);
+      for (const warning of [...triggerWarnings(triggers), ...(warnings ?? [])])
+        out.print(out.paint("yellow", shownLine(warning)));
+    });
+    const isDoubled = options.strict && triggers.some(({ change }) => change === "doubled");
+    const isVoid = hasJudgedNothing(report);
     if (isVoid) out.note("The check failed because no invocation or schedule could be verified.");
-    return !isVoid && passes(report, options.strict) ? ExitCode.ok : ExitCode.failed;
+    else if (fileCheck.hasLostProcess)
+      out.note("The check failed because the new code crashed or blocked its process.");
+    return !isVoid && !isDoubled && !fileCheck.hasLostProcess && passes(report, options.strict)
+      ? ExitCode.ok
+      : ExitCode.failed;
   },
 });
+
+async function changedTriggers(
+  { client }: JournalSource,
+  whole: EndpointManifest,
+  out: Output,
+): Promise<CheckTriggersResponse> {
+  if (client === undefined) return { triggers: [] };
+  // Schemas can exceed the server's limit for a request body, and the comparison does not read them.
+  const services = whole.services.map((service) => ({
+    ...service,
+    handlers: service.handlers.map(
+      ({ inputSchema: _input, outputSchema: _output, certain: _certain, promises: _promises, ...handler }) =>
+        handler,
+    ),
+  }));
+  try {
+    return await client.admin.deployments.checkTriggers({ manifest: { ...whole, services } });
+  } catch (error) {
+    // An older server does not have the route.
+    if (!(error instanceof HoldfastClientError) || error.status !== 404) throw error;
+    out.note("Triggers were not compared, because the server is too old.");
+    return { triggers: [] };
+  }
+}
 
 function passes(report: CheckReport, isStrict: boolean): boolean {
   const parts = [report, report.schedules];
@@ -96,7 +138,11 @@ function journalsOf(
   const filter = filterOf(options, environment.now());
   if (against === undefined || /^https?:\/\//i.test(against)) {
     const client = connectTo({ "admin-url": against, "ingress-url": undefined }, environment);
-    return { lines: journalsAt(client, filter), withBaselines: (wanted) => baselinesAt(client, wanted) };
+    return {
+      client,
+      lines: journalsAt(client, filter),
+      withBaselines: (wanted) => baselinesAt(client, wanted),
+    };
   }
   if (Object.keys(filter).length === 0) return { lines: journalsIn(resolve(environment.directory, against)) };
   throw usageError("Filters cannot be used when --against is a file", {

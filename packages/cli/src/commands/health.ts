@@ -80,6 +80,7 @@ function show(info: HealthInfo, out: Output): void {
         ? undefined
         : `${shownBytes(disk.usedBytes)} used, ${shownBytes(disk.freeBytes)} free`,
     ],
+    ["Data", info.data && dataText(info.data)],
     ...partitions.map(
       ({ id, status: state, durablePosition, checkpointPosition }) =>
         [
@@ -95,4 +96,17 @@ function show(info: HealthInfo, out: Output): void {
     ...(info.pauses ?? []).map((rule) => ["Pause", { text: pauseLine(rule), style: "yellow" }] as const),
     ...info.problems.map(({ message }) => ["Problem", { text: message, style: "red" }] as const),
   ]);
+}
+
+function dataText(data: NonNullable<HealthInfo["data"]>): string {
+  const {
+    invocationBytes: invocations,
+    stateBytes: state,
+    listBytes: lists,
+    streamBytes: streams,
+    eventBytes: events,
+  } = data;
+  return Object.entries({ invocations, state, lists, streams, events })
+    .map(([kind, bytes]) => `${kind} ${shownBytes(bytes)}`)
+    .join(", ");
 }

@@ -12,7 +12,10 @@ export function servicesSource(sample: Sample): string {
 // after its last completed step.
 ${sample.usesRequire ? "exports." : "export const "}deploy = workflow(
   "deploy",
-  { cancellation: "strict" }, // A cancelled workflow starts no further steps.
+  {
+    cancellation: "strict", // A cancelled workflow starts no further steps.
+    undoIfUnknown: true, // A failed step that may have taken effect is undone.
+  },
   async (ctx) => {
     const image = await ctx.run("build", () => build(ctx.key));
     await ctx.sleep("20s"); // Kill the process during this sleep, then restart.

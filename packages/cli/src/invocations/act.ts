@@ -4,6 +4,8 @@ import {
   actionFields,
   actionInfo,
   capitalized,
+  groupQuestions,
+  restartQuestionsOf,
   shownLine,
   type BulkRequest,
   type InvocationAction,
@@ -14,13 +16,14 @@ import {
 import { usageError } from "../cli-error.ts";
 import { confirmOption, changeOptions, type OptionSpecs, type ValuesOf } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import { failureOf } from "../failure.ts";
+import { failureLines, failureOf } from "../failure.ts";
 import type { Output } from "../output/output.ts";
 import { fullTime } from "../output/time.ts";
 import { readCount } from "../shared/read-option.ts";
 import { noteRest, runBulk, showSteps, type Report } from "./bulk-run.ts";
 import { filterOptions } from "./filter-options.ts";
 import { planText } from "./restart-plan.ts";
+import { questionLines, type CommandLine } from "./restart-questions.ts";
 import { selectionOf, type Selection } from "./selection.ts";
 import { showSummaries } from "./summary-table.ts";
 
@@ -42,6 +45,7 @@ type Action = {
    * request.
    */
   readonly fields: Readonly<Record<string, unknown>>;
+  readonly command: CommandLine;
   readonly client: Client;
   readonly out: Output;
 };
@@ -72,11 +76,26 @@ export async function act(
     return onFilter(action, filterJob(action, selection, args, options), options);
   const { ids } = selection;
   const [only = "", other] = ids;
-  if (other === undefined) return onOne(action, only, options);
+  if (other === undefined) return onOne(action, only, options).catch((error) => showQuestions(action, error));
   if (options["dry-run"]) return dryRun(action, await namedJob(action, ids));
   const question = questionFor(action, ids.length);
   if (!options.yes && !(await out.confirm(question))) return declined(out);
   return onEach(action, await namedJob(action, ids));
+}
+
+/** Reports a restart that has open questions. Rethrows any other error. */
+function showQuestions({ command, out }: Action, error: unknown): ExitCode {
+  const questions = restartQuestionsOf(error);
+  if (questions.length === 0 || out.isJson) throw error;
+  const { hint: _, ...failure } = failureOf(error);
+  const { invocationId, questionCount } = failure.details ?? {};
+  const view = { command, id: String(invocationId), hasMore: Number(questionCount) > questions.length };
+  out.error([...failureLines(failure, out.paintNote), ...questionLines(groupQuestions(questions), view)]);
+  return failure.exitCode;
+}
+
+function isFromFailure({ fields }: Action): boolean {
+  return typeof fields["fromCommand"] === "string";
 }
 
 function questionFor({ name }: Action, count: number): string {
@@ -92,11 +111,13 @@ async function onOne(action: Action, id: string, options: SelectionValues): Prom
     action.name === "restart" && (isDryRun || isAsked)
       ? await invocations.restart(id, { ...fieldsFor(action, "one"), dryRun: true })
       : undefined;
-  const cautions = planned === undefined ? [] : planText(planned, isDryRun);
+  const cautions = planned === undefined ? [] : planText(planned, isDryRun, isFromFailure(action));
   for (const caution of cautions) out.note(shownLine(caution));
-  // A bulk request cannot carry `input` or `result`, so with those fields the dry run uses the single-invocation plan.
-  const { input, result } = fieldsFor(action, "one");
-  if (isDryRun && planned !== undefined && (input !== undefined || result !== undefined)) {
+  // A bulk request cannot carry an input or command numbers, so with those fields the dry run uses the single-invocation plan.
+  const isSingle = ["input", "result", "keep", "rerun", "repeatSteps"].some(
+    (field) => field in action.fields,
+  );
+  if (isDryRun && planned !== undefined && isSingle) {
     out.result(planned, () => out.print(sentence(action, planned)));
     return ExitCode.ok;
   }
@@ -215,10 +236,11 @@ async function onFilter(action: Action, job: Job, options: SelectionValues): Pro
     if (plan.matched === 0) return nothing(action, job);
     const isAllThere = action.name === "move" && plan.leftOutCount === plan.matched;
     if (isAllThere && action.fields["resume"] !== true) return showPlan(action, job, plan);
+    if (plan.done === 0 && needsChoices(plan)) return showPlan(action, job, plan);
     if (out.isInteractive) {
       await showMatches(action, job);
       showSteps(plan, out);
-      noteRest(plan, out);
+      noteRest(plan, out, action.command);
     }
     if (!(await out.confirm(questionFor(action, plan.done)))) return declined(out);
   }
@@ -241,7 +263,9 @@ async function onEach(action: Action, job: Job): Promise<ExitCode> {
       out.note(
         `To compare a new run with its original: holdfast invocations compare ${first.newInvocationId}`,
       );
-    noteRest(report, out);
+    // Other restarts would also repeat the invocations that this command has just restarted or created.
+    const isRepeatable = report.done === 0 || (isFromFailure(action) && action.fields["repeat"] !== true);
+    noteRest(report, out, isRepeatable ? action.command : undefined);
   });
   return report.failedCount > 0 || report.stopped !== undefined ? ExitCode.failed : ExitCode.ok;
 }
@@ -262,9 +286,14 @@ async function showPlan(action: Action, job: Job, plan: Report): Promise<ExitCod
   out.result(plan, () => {
     if (job.isPlanShown !== true) showSteps(plan, out);
     out.print(`${plan.done} would be ${pastOf(action)}.`);
-    noteRest(plan, out);
+    noteRest(plan, out, action.command);
   });
-  return ExitCode.ok;
+  return needsChoices(plan) ? ExitCode.failed : ExitCode.ok;
+}
+
+/** Returns true if a restart has open questions, or has stopped, for example because a choice matches no step. */
+function needsChoices({ action, questions, stopped }: Report): boolean {
+  return action === "restart" && (questions !== undefined || stopped !== undefined);
 }
 
 async function showMatches({ client, out }: Action, { requests }: Job): Promise<void> {

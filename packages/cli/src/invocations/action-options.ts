@@ -1,6 +1,7 @@
 /** Maps the fields of an action to command-line options. */
 import {
   actionInfo,
+  KNOWN_OUTCOMES,
   parseInstant,
   type ActionField,
   type ActionValues,
@@ -31,6 +32,10 @@ const READERS: Readonly<Record<Exclude<keyof ActionValues, "flag">, Reader>> = {
     placeholder: "N|failed|all-failed",
     read: (text, option) => (text === "failed" || text === "all-failed" ? text : readIndex(text, option)),
   },
+  step: { placeholder: "STEP", read: readStep },
+  outcome: { placeholder: KNOWN_OUTCOMES.join("|"), read: readOutcome },
+  steps: { placeholder: "STEP", read: readStep },
+  stepChoice: { placeholder: "keep|rerun", read: readStepChoice },
   editedResult: { placeholder: "N|STEP=JSON", read: readEdit },
   patch: { placeholder: "JSON", read: (text, _, { environment }) => readJson(text, "patch", environment) },
 };
@@ -41,10 +46,19 @@ function withOption(action: InvocationAction): ReadonlyArray<ActionField & { nam
   );
 }
 
+/** Returns the fields that follow the invocation ID as positional arguments. */
+export function fieldArguments(action: InvocationAction): ReadonlyArray<ActionField & { name: string }> {
+  return Object.entries(actionInfo(action).fields).flatMap(([name, field]) =>
+    field.isArgument === true ? { ...field, name } : [],
+  );
+}
+
 export function fieldOptions(action: InvocationAction): OptionSpecs {
   const specs = withOption(action).map(({ option, kind, help }): [string, OptionSpec] => [
     option,
-    kind === "flag" ? { type: "boolean", help } : { type: "string", value: READERS[kind].placeholder, help },
+    kind === "flag"
+      ? { type: "boolean", help }
+      : { type: "string", value: READERS[kind].placeholder, help, multiple: kind === "steps" },
   ]);
   return Object.fromEntries(specs);
 }
@@ -55,9 +69,15 @@ export async function readFields(
   given: Given,
 ): Promise<Readonly<Record<string, unknown>>> {
   const fields: Record<string, unknown> = {};
+  const [id = "", ...texts] = given.args;
+  for (const [index, { name, kind }] of fieldArguments(action).entries())
+    if (kind !== "flag")
+      fields[name] = await READERS[kind].read(texts[index] ?? "", name, { ...given, args: [id] });
   for (const { name, option, kind, help, isRequired = false } of withOption(action)) {
     const text = given.options[option];
     if (text === true) fields[name] = true;
+    else if (Array.isArray(text) && text.length > 0)
+      fields[name] = text.map((each: string) => readStep(each, `--${option}`, given));
     else if (typeof text === "string" && kind !== "flag")
       fields[name] = await READERS[kind].read(text, `--${option}`, given);
     if (isRequired && fields[name] === undefined)
@@ -99,6 +119,34 @@ function readEdit(edit: string, _: string, { args, options }: Given): ActionValu
   if (options["from"] !== undefined)
     throw usageError("--from cannot be used with --edit N, which keeps the journal up to command N");
   return isNumber ? { command: Number(which), value } : { step: which, value };
+}
+
+/** Digits are a command number. A name that consists of digits, or starts with a double quote, is written as a JSON string. */
+function readStep(text: string, option: string, { args }: Given): unknown {
+  if (!/^\d+$/.test(text)) return readStepName(text);
+  if (isOneId(args)) return readIndex(text, option);
+  throw usageError(`${option} with a command number requires exactly one invocation ID`, {
+    hint: `Use the name of the step. If its name is ${text}, pass ${option} '"${text}"'.`,
+  });
+}
+
+export function readStepName(text: string): string {
+  return text.startsWith('"') ? (parseJson(text, "step name") as string) : text;
+}
+
+/** Returns the value of `--keep` or `--rerun` for a step name. An argument cannot be empty or contain every character. */
+export function stepArgument(name: string): string {
+  return /^\d*$|^"|[\p{Cc}\p{Cs}]/u.test(name) ? JSON.stringify(name) : name;
+}
+
+function readStepChoice(text: string, option: string): string {
+  if (text === "keep" || text === "rerun") return text;
+  throw usageError(`${option} must be keep or rerun, but is "${text}"`);
+}
+
+function readOutcome(text: string): string {
+  if (KNOWN_OUTCOMES.some((outcome) => outcome === text)) return text;
+  throw usageError(`The outcome must be no-effect, done or undone, but is "${text}"`);
 }
 
 function isOneId([id = "", other]: readonly string[]): boolean {

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { ACTION_HELP, ACTION_NAMES, actionInfo, INVOCATION_STATUSES } from "@holdfast/protocol";
 import { assertGenerated } from "@holdfast/testkit";
 
-import { fieldOptions } from "./action-options.ts";
+import { fieldArguments, fieldOptions } from "./action-options.ts";
 
 const TYPES = {
   flag: "boolean",
@@ -13,6 +13,10 @@ const TYPES = {
   value: "[value](http-api.md#values)",
   deployment: "string",
   restartPoint: 'number, `"failed"` or `"all-failed"`',
+  step: "string or number",
+  outcome: '`"no-effect"`, `"done"` or `"undone"`',
+  steps: "array of strings or numbers",
+  stepChoice: '`"keep"` or `"rerun"`',
   editedResult: '`{"command", "value"}` or `{"step", "value"}`',
   patch: "JSON Merge Patch",
 };
@@ -56,8 +60,9 @@ test("docs/reference/cli.md lists the action commands and their options", () => 
     const options = Object.entries(fieldOptions(action)).map(
       ([name, { value }]) => `\`--${name}${value === undefined ? "" : ` ${value}`}\``,
     );
+    const args = fieldArguments(action).map(({ name }) => name.toUpperCase());
     return [
-      `\`invocations ${action}\``,
+      `\`${["invocations", action, ...(args.length > 0 ? ["ID", ...args] : [])].join(" ")}\``,
       `${sentence(summary)} ${description}`,
       appliesTo(action),
       options.join(", "),

@@ -1,11 +1,12 @@
 /** Runs a bulk action on the server, and reports its result. */
 import type { Client } from "@holdfast/client";
-import { shownLine, type BulkProgress, type BulkRequest } from "@holdfast/protocol";
+import { counted, groupQuestions, shownLine, type BulkProgress, type BulkRequest } from "@holdfast/protocol";
 
 import { CliError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
 import { failureOf } from "../failure.ts";
 import type { Output } from "../output/output.ts";
+import { questionLines, type CommandLine } from "./restart-questions.ts";
 
 /** The combined result of several bulk actions or their dry runs. */
 export type Report = Omit<BulkProgress, "id" | "startedAt">;
@@ -28,6 +29,9 @@ export async function runBulk(
   const restarted = done.flatMap((progress) => progress.restarted ?? []);
   const reasons = done.flatMap((progress) => progress.reasons ?? []);
   const steps = done.flatMap((progress) => progress.steps ?? []);
+  const questions = groupQuestions(done.flatMap((progress) => progress.questions ?? []));
+  const waitingForLock = sum((progress) => progress.waitingForLock ?? 0);
+  const skippedCallees = sum((progress) => progress.skippedCallees ?? 0);
   const stopped = done.find((progress) => progress.stopped !== undefined)?.stopped;
   return {
     action: first?.action ?? "cancel",
@@ -41,6 +45,9 @@ export async function runBulk(
     ...(restarted.length === 0 ? {} : { restarted }),
     ...(reasons.length === 0 ? {} : { reasons }),
     ...(steps.length === 0 ? {} : { steps }),
+    ...(questions.length === 0 ? {} : { questions }),
+    ...(waitingForLock === 0 ? {} : { waitingForLock }),
+    ...(skippedCallees === 0 ? {} : { skippedCallees }),
     finished: true,
     ...(stopped === undefined ? {} : { stopped }),
   };
@@ -81,11 +88,10 @@ export function showSteps({ steps = [] }: Report, out: Output): void {
   out.print();
 }
 
-/** Prints where restarts begin, and which invocations were skipped or failed and why. */
-export function noteRest(
-  { action, dryRun, reasons = [], leftOutCount, leftOut, failedCount, failed, stopped }: Report,
-  out: Output,
-): void {
+/** Prints where restarts begin, which invocations were skipped or failed and why, and the questions that `command` left open. */
+export function noteRest(report: Report, out: Output, command?: CommandLine): void {
+  const { action, dryRun, reasons = [], leftOutCount, leftOut, failedCount, failed, stopped } = report;
+  const { questions, waitingForLock, skippedCallees } = report;
   noteEach(
     reasons.map(({ reason, count }) => `${count}  ${reason}`),
     out,
@@ -109,6 +115,17 @@ export function noteRest(
       out,
     );
   }
+  if (skippedCallees !== undefined)
+    out.note(`Callees that changed during their restart and remain failed: ${skippedCallees}`);
+  if (waitingForLock !== undefined) {
+    out.note(
+      `${counted(waitingForLock, "restart")} had to wait for a lock, and may still stop with restart-unsafe if the state has changed.`,
+    );
+    out.note(
+      "To find those that stopped, run: holdfast invocations failures. If their kept results do not depend on the changed state, restart them with --from failed --reread-state.",
+    );
+  }
+  if (questions !== undefined) for (const line of questionLines(questions, { command })) out.note(line);
 }
 
 function noteEach(lines: readonly string[], out: Output): void {

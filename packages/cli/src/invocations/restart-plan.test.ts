@@ -10,6 +10,22 @@ function warningsFor(kept, again = []) {
   return planText({ plan }, false).filter((line) => line.startsWith("Warning"));
 }
 
+test("a plan that keeps later steps does not start from the beginning, and says how to repeat one", () => {
+  const plan = {
+    fromCommand: 0,
+    kept: [{ ...pay, choiceName: "pay" }],
+    keptCount: 1,
+    again: [],
+    againCount: 0,
+  };
+  assert.deepEqual(planText({ reason: "a step failed", plan }, true, true), [
+    "Restarts: a step failed",
+    "Kept:",
+    "  1  Run pay",
+    "To repeat a kept step, add --repeat-step with its number or name.",
+  ]);
+});
+
 test("a restart warns about a step that may have been reversed and keeps its result or its key", () => {
   assert.match(warningsFor([{ ...pay, undo: "succeeded" }]).join(), /step 1 \(pay\) was undone/);
   assert.match(warningsFor([{ ...pay, undo: "failed" }]).join(), /undo of step 1 \(pay\) failed/);

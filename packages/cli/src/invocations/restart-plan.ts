@@ -7,7 +7,11 @@ const SHOWN_MAX = 10;
  * Returns the lines of a restart plan. Outside a dry run, returns nothing unless the restart would repeat work that
  * succeeded, or needs a warning.
  */
-export function planText({ reason, plan }: InvocationActionResponse, isDryRun: boolean): readonly string[] {
+export function planText(
+  { reason, plan }: InvocationActionResponse,
+  isDryRun: boolean,
+  isFromFailure = false,
+): readonly string[] {
   if (plan === undefined) return [];
   const { kept, keptCount, again, againCount, changes = [] } = plan;
   const warnings = [...kept, ...again.filter(({ sameKey }) => sameKey)]
@@ -17,12 +21,15 @@ export function planText({ reason, plan }: InvocationActionResponse, isDryRun: b
   return [
     ...(reason === undefined
       ? []
-      : [`Restarts${plan.fromCommand === 0 ? " from the beginning" : ""}: ${reason}`]),
+      : [`Restarts${plan.fromCommand === 0 && keptCount === 0 ? " from the beginning" : ""}: ${reason}`]),
     ...(changes.length === 0 ? [] : ["Input:"]),
     ...changes.map(({ path, before = "(none)", after = "(none)" }) => `  ${path}  ${before} → ${after}`),
     ...stepLines("Kept:", kept, keptCount),
     ...stepLines("Repeated:", again, againCount),
     ...warnings,
+    ...(isFromFailure && kept.some(({ choiceName, succeeded }) => succeeded && choiceName !== undefined)
+      ? ["To repeat a kept step, add --repeat-step with its number or name."]
+      : []),
   ];
 }
 

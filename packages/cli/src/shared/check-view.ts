@@ -20,7 +20,7 @@ type Lines = Pick<Output, "print" | "paint">;
 
 export function printCheck(out: Output, report: CheckReport): void {
   // Reports from older servers do not include schedules.
-  const { total, goOn, groups, otherServices, schedules, alreadyFailing } = report as Omit<
+  const { total, groups, otherServices, schedules, alreadyFailing } = report as Omit<
     CheckReport,
     "schedules" | "alreadyFailing"
   > &
@@ -33,7 +33,7 @@ export function printCheck(out: Output, report: CheckReport): void {
   ];
   const findings = schedules?.findings ?? [];
   const failing = (alreadyFailing?.count ?? 0) + (schedules?.alreadyFailing.count ?? 0);
-  const isClean = goOn === total && unchecked.length + findings.length + failing === 0;
+  const isClean = report.goOn === total && unchecked.length + findings.length + failing === 0;
   out.print(out.paint(isClean ? "green" : "bold", checkHeadline(report)));
   if (unchecked.length > 0) {
     out.print();
@@ -52,13 +52,6 @@ export function printCheck(out: Output, report: CheckReport): void {
   const notes = checkNotes(report).map((note) => shownLine(note));
   if (report.stop > 0)
     notes.push("A replay stops at the first difference, so run the check again after each edit.");
-  if (goOn > 0)
-    notes.push(
-      out.paint(
-        "dim",
-        "The check does not cover code after the next step, or code that reads external state between steps.",
-      ),
-    );
   if (notes.length > 0) out.print();
   for (const note of notes) out.print(note);
 }

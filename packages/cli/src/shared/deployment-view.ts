@@ -1,8 +1,15 @@
-import type { DeploymentInfo, ServiceChange } from "@holdfast/protocol";
+import {
+  shownLine,
+  triggerWarnings,
+  type DeploymentInfo,
+  type RegisterDeploymentResponse,
+  type ServiceChange,
+} from "@holdfast/protocol";
 
 import type { Output } from "../output/output.ts";
 import type { Cell } from "../output/table.ts";
 import { fullTime } from "../output/time.ts";
+import { showTriggers } from "./trigger-view.ts";
 
 export function statusCell({ status, reachability }: DeploymentInfo): Cell {
   if (reachability.status === "unreachable") return { text: `${status}, unreachable`, style: "red" };
@@ -36,7 +43,8 @@ export function showDeployment(deployment: DeploymentInfo, out: Output): void {
 const CHANGE_STYLES = { added: "green", updated: "yellow", unchanged: "dim", removed: "red" } as const;
 
 /** Prints what a registration changed, with one row per service. */
-export function showChanges(changes: readonly ServiceChange[], out: Output): void {
+export function showChanges({ changes, triggers }: RegisterDeploymentResponse, out: Output): void {
+  const warnings = triggerWarnings(triggers);
   out.list(changes, [
     [
       "CHANGE",
@@ -47,8 +55,14 @@ export function showChanges(changes: readonly ServiceChange[], out: Output): voi
     ],
     ["SERVICE", ({ service }) => service],
     ["", ({ change, revision }) => (change === "unchanged" ? "" : `revision ${revision}`)],
-    ["", detailsOf],
+    [
+      "",
+      (change) =>
+        detailsOf({ ...change, warnings: change.warnings.filter((each) => !warnings.includes(each)) }),
+    ],
   ]);
+  showTriggers(triggers, out);
+  for (const warning of warnings) out.print(out.paint("yellow", shownLine(warning)));
   out.warnings(changes.flatMap(({ scheduleWarnings = [] }) => scheduleWarnings));
 }
 

@@ -32,8 +32,21 @@ export async function registerChecked(
     for (const sentence of takeOverSentences(planned, check)) out.print(shownLine(sentence));
     out.print();
   }
-  const response = request.dryRun === true ? planned : await deployments.register(request);
+  const response = request.dryRun === true ? planned : await registerWithCallChecks(deployments, request);
   return check === undefined ? response : { ...response, check };
+}
+
+async function registerWithCallChecks(
+  deployments: AdminClient["deployments"],
+  request: RegisterDeploymentRequest,
+): Promise<RegisterDeploymentResponse> {
+  try {
+    return await deployments.register({ ...request, checkCalls: true });
+  } catch (error) {
+    // An older server rejects the field before it changes anything.
+    if (!(error instanceof HoldfastClientError) || error.details["field"] !== "checkCalls") throw error;
+    return await deployments.register(request);
+  }
 }
 
 async function checked(

@@ -9,6 +9,8 @@ import {
   type AuditFilter,
   type CheckReport,
   type CheckRequest,
+  type CheckTriggersRequest,
+  type CheckTriggersResponse,
   type ClusterInfo,
   type CompletionResponse,
   type ConfigEntryInfo,
@@ -49,6 +51,7 @@ import { errorFromResponse, HoldfastClientError } from "../errors.ts";
 import { PromiseHandle } from "../promise-handle.ts";
 import { utf8Header, jsonBody, type Transport } from "../transport.ts";
 import { followChanges, type Change, type ChangeOptions } from "./changes.ts";
+import { EventAdmin } from "./event-admin.ts";
 import { handOver } from "./hand-over.ts";
 import { InvocationAdmin } from "./invocation-admin.ts";
 import { KafkaClusterAdmin, SubscriptionAdmin } from "./kafka-admin.ts";
@@ -57,7 +60,9 @@ import { itemsOf, type Listed } from "./listed.ts";
 import { streamOf } from "./response-body.ts";
 import { scheduleAdmin } from "./schedule-admin.ts";
 import { StateAdmin } from "./state-admin.ts";
+import { ListAdmin, StreamAdmin } from "./stream-admin.ts";
 import { TagAdmin } from "./tag-admin.ts";
+import { WebhookQueueAdmin } from "./webhook-queue-admin.ts";
 
 /** The response format that lists the column names once and has one array per row. */
 const TABLE_TYPE = "application/vnd.holdfast.table+json";
@@ -81,11 +86,15 @@ export class AdminClient {
   readonly services: ServiceAdmin;
   readonly invocations: InvocationAdmin;
   readonly state: StateAdmin;
+  readonly lists: ListAdmin;
+  readonly streams: StreamAdmin;
   readonly limitRules: LimitRuleAdmin;
   readonly schedules: Schedules;
+  readonly events: EventAdmin;
   readonly tags: TagAdmin;
   readonly subscriptions: SubscriptionAdmin;
   readonly kafkaClusters: KafkaClusterAdmin;
+  readonly webhookQueue: WebhookQueueAdmin;
   readonly #transport: Transport;
 
   constructor(transport: Transport) {
@@ -94,11 +103,15 @@ export class AdminClient {
     this.services = new ServiceAdmin(transport);
     this.invocations = new InvocationAdmin(transport);
     this.state = new StateAdmin(transport);
+    this.lists = new ListAdmin(transport);
+    this.streams = new StreamAdmin(transport);
     this.limitRules = new LimitRuleAdmin(transport);
     this.schedules = scheduleAdmin(transport);
+    this.events = new EventAdmin(transport);
     this.tags = new TagAdmin(transport);
     this.subscriptions = new SubscriptionAdmin(transport);
     this.kafkaClusters = new KafkaClusterAdmin(transport);
+    this.webhookQueue = new WebhookQueueAdmin(transport);
   }
 
   /**
@@ -380,6 +393,11 @@ class DeploymentAdmin {
    */
   check(request: CheckRequest): Promise<CheckReport> {
     return this.#transport.exchange("POST", ["check"], request);
+  }
+
+  /** Lists the triggers that would change if code with this manifest were registered at a new address. */
+  checkTriggers(request: CheckTriggersRequest): Promise<CheckTriggersResponse> {
+    return this.#transport.exchange("POST", ["check", "triggers"], request);
   }
 
   /** Returns the in-flight invocations that are waiting for a version that no deployment serves, grouped by cause. */

@@ -191,9 +191,11 @@ export class InvocationAdmin implements ActionMethods {
 
   /**
    * Starts a new invocation with the same or an edited input, optionally keeping the first part of the journal. With
-   * `dryRun`, only reports what would be kept and what would be repeated.
+   * `dryRun`, only reports what would be kept and what would be repeated. If the journal does not show what is safe, throws
+   * `restart-unsafe` with `details.questions`. Answer them with `keep`, `rerun`, `others` and `rereadState`.
    *
    * @example await admin.invocations.restart(id, { fromCommand: "failed" });
+   * @example await admin.invocations.restart(id, { fromCommand: "failed", keep: ["notify"] });
    */
   restart(id: string, options: InvocationActionRequest<"restart"> = {}): Promise<InvocationActionResponse> {
     return this.act(id, "restart", options);
@@ -240,9 +242,21 @@ export class InvocationAdmin implements ActionMethods {
     return this.act(id, "complete-step", options);
   }
 
-  /** Lets a failed invocation run its undo steps and complete, without waiting for its cancelled callees. */
+  /** Lets a failed invocation complete without waiting for its cancelled callees. Its undo steps run, unless its retries were exhausted. */
   abandonCalls(id: string): Promise<InvocationActionResponse> {
     return this.act(id, "abandon-calls");
+  }
+
+  /**
+   * Records what a step of a completed invocation really did. `step` is a name or a command index. Restarts and incidents then
+   * use that outcome. With "done", `value` is the step's result in its stored JSON form.
+   */
+  recordOutcome(
+    id: string,
+    options: InvocationActionRequest<"record-outcome"> &
+      Required<Pick<InvocationActionRequest<"record-outcome">, "step" | "outcome">>,
+  ): Promise<InvocationActionResponse> {
+    return this.act(id, "record-outcome", options);
   }
 
   /** Applies any action by name. `request` is the request body of the admin API. */

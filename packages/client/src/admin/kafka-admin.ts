@@ -6,6 +6,7 @@ import type {
   SubscriptionInfo,
   SubscriptionRequest,
   Subscriptions,
+  SubscriptionUpdate,
 } from "@holdfast/protocol";
 
 import type { Transport } from "../transport.ts";
@@ -29,6 +30,10 @@ export class SubscriptionAdmin implements Subscriptions {
 
   get(id: string): Promise<SubscriptionDetail> {
     return this.#transport.json(["subscriptions", id]);
+  }
+
+  update(id: string, update: SubscriptionUpdate): Promise<SubscriptionDetail> {
+    return this.#transport.exchange("PATCH", ["subscriptions", id], update);
   }
 
   delete(id: string): Promise<DeletedSubscription> {

@@ -53,7 +53,8 @@ for (const [size, extra] of [
     const restart = (options = {}) =>
       post(`${adminUrl}/invocations/${id}/restart`, { fromCommand: "failed", ...options });
     assert.equal((await restart({ dryRun: true })).dryRun, true);
-    const { newInvocationId, ...rest } = await restart();
+    assert.equal((await restart({ keep: ["reserv"] })).error, "restart-point-invalid");
+    const { newInvocationId, ...rest } = await restart({ keep: ["reserve"] });
     assert.equal(rest.outcome, "done", JSON.stringify(rest));
     assert.equal(partitionOf(newInvocationId), 0);
     assert.equal(Buffer.from((await resultOf(newInvocationId)).value).toString(), '"paid"');
@@ -86,8 +87,9 @@ it("joins the finished remote callee of a call that a restart issues again", asy
   await resultOf((await post(`${url}/set/send`, 5)).invocationId);
   const { newInvocationId, reason } = await post(`${adminUrl}/invocations/${invocationId}/restart`, {
     fromCommand: "failed",
+    rereadState: true,
   });
-  assert.match(reason, /state that has changed/);
+  assert.match(reason, /state `price` is read again/);
   assert.deepEqual([Buffer.from((await resultOf(newInvocationId)).value).toString(), runs], ["1", 1]);
 });
 

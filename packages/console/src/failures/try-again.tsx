@@ -2,14 +2,17 @@
  * Retries failed invocations in bulk. Shows the count in a confirmation dialog first, and afterwards reports the invocations
  * that were not retried.
  */
-import type { AdminClient, BulkProgress } from "@holdfast/client";
+import type { AdminClient, BulkProgress, RestartChoices } from "@holdfast/client";
 import { counted, shownLine, tryAgain, type BulkRequest, type InvocationFilter } from "@holdfast/protocol";
 import { Dialog, DismissButton, errorText, shownCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { useMay, useSession } from "../frame/session.ts";
+import { restartRemarks } from "../jobs/job-words.ts";
 import { countedFilter } from "../parts/counted-filter.ts";
+import { Questions } from "../parts/restart-choices.tsx";
+import { Problem } from "../parts/use-work.tsx";
 
 const LOOK_MS = 300;
 
@@ -27,15 +30,18 @@ export function TryAgain({ filter, count, onDone }: TryAgainProps): JSX.Element 
   const [plan, setPlan] = useState<readonly BulkProgress[]>();
   const [said, setSaid] = useState("");
   const [isBusy, setIsBusy] = useState(false);
-  const [restarts = 0, resumes = 0] = plan?.map(({ done }) => done) ?? [];
-  const total = restarts + resumes;
+  const [choices, setChoices] = useState<RestartChoices>({});
+  const [previewed, setPreviewed] = useState(choices);
+  const total = plan?.reduce((sum, { done }) => sum + done, 0) ?? 0;
 
-  const ask = async (): Promise<void> => {
+  const ask = async (chosen: RestartChoices): Promise<void> => {
+    setChoices(chosen);
+    setPreviewed(chosen);
     setPlan(undefined);
     setSaid("");
     setIsOpen(true);
     try {
-      setPlan(await runEach(admin, tryAgain(filter), { dryRun: true }));
+      setPlan(await runEach(admin, tryAgain(filter, chosen), { dryRun: true }));
     } catch (error) {
       setIsOpen(false);
       setSaid(errorText(error));
@@ -46,7 +52,7 @@ export function TryAgain({ filter, count, onDone }: TryAgainProps): JSX.Element 
     setIsBusy(true);
     try {
       const onProgress = (done: number): void => setSaid(`${shownCount(done)} of ${shownCount(total)}…`);
-      const requests = tryAgain(countedFilter(filter, plan?.[0]));
+      const requests = tryAgain(countedFilter(filter, plan?.[0]), previewed);
       setSaid(outcomeOf(await runEach(admin, requests, { onProgress })));
     } catch (error) {
       setSaid(errorText(error));
@@ -59,25 +65,22 @@ export function TryAgain({ filter, count, onDone }: TryAgainProps): JSX.Element 
   return (
     <div class="again">
       {count > 0 && mayAct && (
-        <button disabled={isBusy} onClick={() => void ask()}>
+        <button disabled={isBusy} onClick={() => void ask({})}>
           {count === 1 ? "Retry…" : `Retry all ${shownCount(count)}…`}
         </button>
       )}
       <span role="status">{said}</span>
       {isOpen && (
         <Dialog isFinal onClose={() => setIsOpen(false)} aria-label="Retry failed invocations">
-          <h2>{questionOf(plan, total)}</h2>
-          {resumes > 0 && <p>{counted(resumes, "retrying or paused invocation")} will resume immediately.</p>}
-          {restarts > 0 && (
-            <p>
-              {counted(restarts, "failed invocation")} will restart from the failed step on the latest
-              deployment.
-            </p>
-          )}
-          {plan !== undefined && <Reasons plan={plan} />}
-          {plan !== undefined && <Rest plan={plan} />}
+          <Summary plan={plan} />
+          <Questions questions={plan?.[0]?.questions} canReread choices={choices} onChange={setChoices} />
           <div class="actions">
-            {total > 0 && (
+            {choices !== previewed && (
+              <button class="main" disabled={plan === undefined} onClick={() => void ask(choices)}>
+                Preview
+              </button>
+            )}
+            {total > 0 && choices === previewed && (
               <button class="main" onClick={() => void perform()}>
                 Retry {shownCount(total)}
               </button>
@@ -90,8 +93,27 @@ export function TryAgain({ filter, count, onDone }: TryAgainProps): JSX.Element 
   );
 }
 
+function Summary({ plan }: { readonly plan: readonly BulkProgress[] | undefined }): JSX.Element {
+  const [restarts = 0, resumes = 0] = plan?.map(({ done }) => done) ?? [];
+  return (
+    <>
+      <h2>{questionOf(plan, restarts + resumes)}</h2>
+      {resumes > 0 && <p>{counted(resumes, "retrying or paused invocation")} will resume immediately.</p>}
+      {restarts > 0 && (
+        <p>
+          {counted(restarts, "failed invocation")} will restart from the failed step on the latest deployment.
+        </p>
+      )}
+      {plan !== undefined && <Reasons plan={plan} />}
+      {plan?.[0]?.stopped !== undefined && <Problem text={plan[0].stopped} />}
+      {plan !== undefined && <Rest plan={plan} />}
+    </>
+  );
+}
+
 function questionOf(plan: readonly BulkProgress[] | undefined, total: number): string {
   if (plan === undefined) return "Counting…";
+  if (total === 0 && plan[0]?.questions) return "These restarts need your choices";
   return total === 0 ? "None of these invocations can be retried" : `Retry ${counted(total, "invocation")}?`;
 }
 
@@ -142,6 +164,7 @@ function outcomeOf(plan: readonly BulkProgress[]): string {
     `Retrying ${counted(done, "invocation")}.`,
     ...(first === undefined ? [] : [`${shownCount(refused)} rejected: ${first.message}.`]),
     ...(stopped === undefined ? [] : [`Ended early: ${stopped}.`]),
+    ...plan.map(restartRemarks),
   ].join(" ");
 }
 

@@ -4,6 +4,9 @@ import type { JSX } from "preact";
 
 import { AuditPage } from "../audit/audit-page.tsx";
 import { ComparePage } from "../compare/compare-page.tsx";
+import { EventsPage } from "../data/events-page.tsx";
+import { ListsPage } from "../data/lists-page.tsx";
+import { StreamsPage } from "../data/streams-page.tsx";
 import { DecisionsPage } from "../decisions/decisions-page.tsx";
 import { FailuresPage } from "../failures/failures-page.tsx";
 import { HealthPage } from "../health/health-page.tsx";
@@ -112,6 +115,27 @@ export const PAGES: readonly PageInfo[] = [
     group: "Application",
     section: "limits",
     show: ({ length }) => (length === 0 ? <LimitsPage /> : undefined),
+  },
+  {
+    name: "Events",
+    icon: "bell",
+    group: "Data",
+    section: "events",
+    show: ({ length }, query) => (length === 0 ? <EventsPage query={query} /> : undefined),
+  },
+  {
+    name: "Streams",
+    icon: "logs",
+    group: "Data",
+    section: "streams",
+    show: ({ length }, query) => (length === 0 ? <StreamsPage query={query} /> : undefined),
+  },
+  {
+    name: "Lists",
+    icon: "queue",
+    group: "Data",
+    section: "lists",
+    show: ({ length }, query) => (length === 0 ? <ListsPage query={query} /> : undefined),
   },
   {
     name: "SQL",

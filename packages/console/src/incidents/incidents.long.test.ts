@@ -29,6 +29,7 @@ test(
     const names = (all) => ofShop(all).map(({ severity, kind, service }) => `${severity} ${kind} ${service}`);
 
     await until(() => ofShop(sent).length >= 5, "five messages", { pauseMs: 200 });
+    await until(async () => names((await holdfast.admin.incidents()).open).includes("note failed orders"));
     const { headline, open } = await holdfast.admin.incidents();
     const needSomeone = [
       "page failing billing",
@@ -38,7 +39,11 @@ test(
       "ticket unserved reminders",
     ];
     assert.deepEqual(names(sent).toSorted(), needSomeone);
-    assert.deepEqual(names(open).toSorted(), ["note poisoned shipping", ...needSomeone]);
+    assert.deepEqual(names(open).toSorted(), [
+      "note failed orders",
+      "note poisoned shipping",
+      ...needSomeone,
+    ]);
     assert.match(headline, /^billing\/charge has been failing since the release at /);
     assert.equal(
       open[0].impact,

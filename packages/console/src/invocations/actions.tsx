@@ -39,7 +39,7 @@ function fieldsOf({ action }: Offer, typed: Readonly<Record<string, string>>): R
   return fields;
 }
 
-function jsonOf(text: string): unknown {
+export function jsonOf(text: string): unknown {
   try {
     JSON.parse(text);
   } catch {
@@ -50,6 +50,11 @@ function jsonOf(text: string): unknown {
 
 const FROM_FAILED: Restart = { title: "Restart from the failed step?", fromCommand: "failed" };
 const FROM_STOP: Restart = { title: "Restart where the invocation stopped?", fromCommand: "failed" };
+const REREADING: Restart = {
+  title: "Restart with the current state?",
+  fromCommand: "failed",
+  choices: { rereadState: true },
+};
 const FROM_INPUT: Restart = { title: "Restart from the beginning?", fromCommand: 0 };
 
 type ActionsProps = {
@@ -136,7 +141,7 @@ function Offers({ detail, onDone, onRestart }: ActionsProps): JSX.Element {
 
 /** The restart actions for a completed invocation. */
 function Restarts({
-  detail: { status, result, journalKept, restartedAs, journal, endedBy, cancelRequested, attempt },
+  detail: { status, result, journalKept, restartedAs, journal, endedBy, cancelRequested, attempt, failure },
   onRestart,
 }: Omit<ActionsProps, "onDone">): JSX.Element | null {
   if (status !== "completed" || !journalKept) return null;
@@ -148,6 +153,9 @@ function Restarts({
   };
   return (
     <>
+      {attempt === 0 && failure?.errorCode === "restart-unsafe" && (
+        <button onClick={() => onRestart(REREADING)}>Reread state and restart…</button>
+      )}
       {endedBy !== undefined && attempt > 0 && (
         <button onClick={() => onRestart(FROM_STOP)}>Restart where it stopped…</button>
       )}

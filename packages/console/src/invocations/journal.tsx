@@ -1,6 +1,6 @@
 /** Shows an invocation's journal as a timeline. Callees expand in place, on the same time scale. */
 import type { InvocationDetail, JournalEntryInfo } from "@holdfast/client";
-import { attemptsOf, counted, executedTimes, shownLine } from "@holdfast/protocol";
+import { attemptsOf, counted, executedTimes, outcomeText, shownLine } from "@holdfast/protocol";
 import {
   CopyButton,
   EmptyState,
@@ -23,6 +23,7 @@ import { Moment } from "../parts/names.tsx";
 import { textOf } from "../parts/value-text.ts";
 import { EntryValue } from "./entry-value.tsx";
 import { journalRows, type JournalRow } from "./journal-rows.ts";
+import { RecordOutcome } from "./record-outcome.tsx";
 import type { Restart } from "./run-again.tsx";
 import { LiveOutput, useStepOutput } from "./step-output.tsx";
 import { useEntries } from "./use-entries.ts";
@@ -37,7 +38,8 @@ type OnRestart = (restart: Restart) => void;
 
 export function Journal({ detail, now, onRestart }: JournalProps): JSX.Element {
   const [wanted, setWanted] = useState(0);
-  const { entries, error } = useEntries(detail, wanted);
+  const [edits, setEdits] = useState(0);
+  const { entries, error } = useEntries(detail, wanted, edits);
   const mayAct = useMay("operator");
   const { journalEntries, journalKept, completedAt, createdAt } = detail;
   const from = Date.parse(createdAt);
@@ -57,7 +59,9 @@ export function Journal({ detail, now, onRestart }: JournalProps): JSX.Element {
           entries={entries}
           scale={scale}
           now={now}
-          {...(detail.status === "completed" && mayAct ? { onRestart } : {})}
+          {...(detail.status === "completed" && mayAct
+            ? { onRestart, onRecorded: () => setEdits(edits + 1) }
+            : {})}
         />
       </Timeline>
       {entries.length < journalEntries && (
@@ -99,6 +103,7 @@ type RowsProps = {
   readonly now: number;
   /** The restart callback. Absent while the invocation is in flight, and for callees. */
   readonly onRestart?: OnRestart;
+  readonly onRecorded?: () => void;
 };
 
 function Rows({ detail, entries, scale, now, ...rest }: RowsProps): JSX.Element {
@@ -126,6 +131,7 @@ type RowProps = {
   readonly scale: Scale;
   readonly now: number;
   readonly onRestart?: OnRestart;
+  readonly onRecorded?: () => void;
 };
 
 function Row({ row, scale, now, ...rest }: RowProps): JSX.Element {
@@ -145,6 +151,9 @@ function Row({ row, scale, now, ...rest }: RowProps): JSX.Element {
         {hasFailed === true && <em class="stop">failed</em>}
         {row.endedBy !== undefined && <em>{row.endedBy === "kill" ? "killed" : "cancelled"}</em>}
         {row.wasLeft === true && <em>no result</em>}
+        {command?.outcome !== undefined && (command.outcome !== "done" || command.isOutcomeRecorded) && (
+          <em class={command.outcome === "unknown" ? "retry" : undefined}>outcome: {outcomeText(command)}</em>
+        )}
         {attempt !== undefined && <em>attempt {attempt}</em>}
       </span>
       <Track scale={scale} spans={[row]} />
@@ -163,7 +172,7 @@ function Row({ row, scale, now, ...rest }: RowProps): JSX.Element {
 }
 
 /** The contents of an expanded row. */
-function Inside({ id, row, scale, now, onRestart }: RowProps): JSX.Element {
+function Inside({ id, row, scale, now, onRestart, onRecorded }: RowProps): JSX.Element {
   const { command, outcome, event, from } = row;
   const failure = outcome?.failure ?? command?.failure ?? event?.failure ?? command?.lastStepFailure;
   const callee = command?.invocationId;
@@ -197,6 +206,9 @@ function Inside({ id, row, scale, now, onRestart }: RowProps): JSX.Element {
         <EntryValue label="Result" value={outcome.value} entry={{ id, index: outcome.index }} />
       )}
       {onRestart !== undefined && <Restarts row={row} onRestart={onRestart} />}
+      {onRecorded !== undefined && command !== undefined && (
+        <RecordOutcome id={id} step={command} onDone={onRecorded} />
+      )}
       {callee !== undefined && <Callee id={callee} scale={scale} now={now} />}
     </div>
   );

@@ -104,10 +104,13 @@ describe("restarts in the console", IN_BROWSER, () => {
     await page.getByText("step charge").first().click();
     await press(page, "Edit result and restart…");
     const dialog = page.getByRole("dialog", { name: "Restart with a different result for step charge?" });
-    await dialog.getByLabel("Result").fill("paid in cash");
-    await press(dialog, "Restart");
+    // The kept part of the journal contains a step that was undone.
+    await dialog.getByRole("radio", { name: /^Keep/ }).check();
+    await dialog.getByLabel("Result as JSON").fill("paid in cash");
+    await press(dialog, "Preview");
     await dialog.getByText("Invalid JSON").waitFor();
-    await dialog.getByLabel("Result").fill('"paid in cash"');
+    await dialog.getByLabel("Result as JSON").fill('"paid in cash"');
+    await press(dialog, "Preview");
     await press(dialog, "Restart");
     await summary(page, /^Succeeded after/);
     await page.getByText("step charge").click();

@@ -2,9 +2,21 @@
  * Restarts a completed invocation from its failed step, from the beginning, or from a chosen step, optionally with a
  * different input or step result. Shows the plan and asks for confirmation first.
  */
-import type { InvocationActionResponse, InvocationDetail, RestartPlan, RestartStep } from "@holdfast/client";
-import { capitalized, type InvocationActionRequest } from "@holdfast/protocol";
-import { shownLine } from "@holdfast/protocol";
+import type {
+  InvocationActionResponse,
+  InvocationDetail,
+  RestartChoices,
+  RestartPlan,
+  RestartQuestion,
+  RestartStep,
+} from "@holdfast/client";
+import {
+  capitalized,
+  groupQuestions,
+  restartQuestionsOf,
+  shownLine,
+  type InvocationActionRequest,
+} from "@holdfast/protocol";
 import {
   Dialog,
   DismissButton,
@@ -20,6 +32,7 @@ import { useLayoutEffect, useState } from "preact/hooks";
 
 import { typedJson } from "../forms/typed-json.ts";
 import { useSession, withReason } from "../frame/session.ts";
+import { Questions, StepToggle, type ChoiceProps } from "../parts/restart-choices.tsx";
 import { Problem, useWork } from "../parts/use-work.tsx";
 
 export type Restart = {
@@ -30,6 +43,8 @@ export type Restart = {
   readonly result?: string;
   /** The input as JSON, for the operator to edit. */
   readonly input?: string;
+  /** The initial choices. */
+  readonly choices?: RestartChoices;
 };
 
 type RestartOptions = Pick<InvocationActionRequest, "fromCommand" | "result" | "input">;
@@ -40,63 +55,87 @@ type RunAgainProps = {
   readonly onClose: () => void;
 };
 
-export function RunAgain({
-  detail: { id, endedBy, cancelRequested },
-  asked,
-  onClose,
-}: RunAgainProps): JSX.Element {
+export function RunAgain({ detail, asked, onClose }: RunAgainProps): JSX.Element {
+  const { id, key } = detail;
   const { admin } = useSession();
   const [plan, setPlan] = useState<InvocationActionResponse>();
   const { isBusy, problem, perform, submitting } = useWork();
-  // The input determines which steps are kept, so after an edit the new plan is previewed before the restart.
+  const { title, fromCommand, result, input } = asked;
+  const isFromFailure = fromCommand === "failed";
+  const [choices, setChoices] = useState(asked.choices ?? {});
+  const [questions, setQuestions] = useState<readonly RestartQuestion[]>([]);
+  // The input and the choices determine which steps are kept, so after a change the new plan is previewed before the restart.
   const [edits, setEdits] = useState(0);
   const [previewedEdits, setPreviewedEdits] = useState(0);
-  const isTyped = edits > previewedEdits;
-  const { title, fromCommand, result, input } = asked;
-
-  const restart = async (options: RestartOptions, reason = ""): Promise<void> => {
-    const { newInvocationId = id } = await withReason(admin, reason).invocations.restart(id, options);
-    onClose();
-    goTo(["invocations", newInvocationId]);
+  const needsPreview = edits > previewedEdits || questions.length > 0;
+  const onEdit = (): void => setEdits(edits + 1);
+  const onChange = (changed: RestartChoices): void => {
+    setChoices(changed);
+    onEdit();
   };
-  const showPlan = async (options: RestartOptions): Promise<void> => {
-    setPlan(await admin.invocations.restart(id, { ...options, dryRun: true }));
-    setPreviewedEdits(edits);
-  };
-  useLayoutEffect(() => void perform(() => showPlan({ fromCommand })), []);
+  const choice: ChoiceProps = { choices, onChange };
 
-  const submit = submitting(async (event) => {
-    const options = optionsOf(asked, fieldOf(event, "edited"));
-    await (isTyped ? showPlan(options) : restart(options, fieldOf(event, REASON_FIELD)));
-  });
+  const restart = async (options: RestartOptions, dryRun: boolean, reason = ""): Promise<void> => {
+    try {
+      const request = { ...options, ...choices, dryRun };
+      const response = await withReason(admin, reason).invocations.restart(id, request);
+      if (dryRun) {
+        setPlan(response);
+        setQuestions([]);
+        return setPreviewedEdits(edits);
+      }
+      onClose();
+      goTo(["invocations", response.newInvocationId ?? id]);
+    } catch (error) {
+      // A confirmed restart can also have questions, if state has changed since the preview.
+      const open = restartQuestionsOf(error);
+      if (open.length === 0) throw error;
+      setPlan(undefined);
+      setQuestions(groupQuestions(open));
+    }
+  };
+  useLayoutEffect(() => void perform(() => restart({ fromCommand }, true)), []);
+
+  const submit = submitting((event) =>
+    restart(optionsOf(asked, fieldOf(event, "edited")), needsPreview, fieldOf(event, REASON_FIELD)),
+  );
 
   return (
     <Dialog isFinal aria-labelledby="run-again" onClose={onClose}>
       <Form class="run-again" onSubmit={submit}>
         <h2 id="run-again">{title}</h2>
-        {(endedBy !== undefined || cancelRequested === true) && (
-          <p class="notice retry">
-            This invocation was {endedBy === "kill" ? "killed" : "cancelled"}. A restart performs the work
-            that was stopped.
-          </p>
-        )}
-        <p>
-          A restart creates a new invocation on the latest deployment. The original invocation is not changed.
-        </p>
+        <Consequences {...detail} />
         {plan?.reason !== undefined && <p>{sentenceFrom(shownLine(plan.reason))}</p>}
         {result !== undefined && <Edited what="Result" before={result} />}
-        {input !== undefined && <Edited what="Input" before={input} onInput={() => setEdits(edits + 1)} />}
-        <Plan plan={plan?.plan} />
+        {input !== undefined && <Edited what="Input" before={input} onInput={onEdit} />}
+        <Questions questions={questions} canReread={isFromFailure && key !== undefined} {...choice} />
+        <Plan plan={plan?.plan} choice={isFromFailure ? choice : undefined} />
         <ReasonField />
         <Problem text={problem} />
         <div class="actions">
           <button class="main" disabled={isBusy}>
-            {isTyped ? "Preview" : "Restart"}
+            {needsPreview ? "Preview" : "Restart"}
           </button>
           <DismissButton>Cancel</DismissButton>
         </div>
       </Form>
     </Dialog>
+  );
+}
+
+function Consequences({ endedBy, cancelRequested }: InvocationDetail): JSX.Element {
+  return (
+    <>
+      {(endedBy !== undefined || cancelRequested === true) && (
+        <p class="notice retry">
+          This invocation was {endedBy === "kill" ? "killed" : "cancelled"}. A restart performs the work that
+          was stopped.
+        </p>
+      )}
+      <p>
+        A restart creates a new invocation on the latest deployment. The original invocation is not changed.
+      </p>
+    </>
   );
 }
 
@@ -122,7 +161,10 @@ function Edited({ what, before, onInput }: EditedProps): JSX.Element {
   );
 }
 
-function Plan({ plan }: { readonly plan: RestartPlan | undefined }): JSX.Element | null {
+/** Without `choice`, the plan cannot be changed. */
+type PlanProps = { readonly plan: RestartPlan | undefined; readonly choice: ChoiceProps | undefined };
+
+function Plan({ plan, choice }: PlanProps): JSX.Element | null {
   if (plan === undefined) return null;
   return (
     <>
@@ -134,27 +176,49 @@ function Plan({ plan }: { readonly plan: RestartPlan | undefined }): JSX.Element
           </li>
         ))}
       </ul>
-      <Steps title="Steps to keep" steps={plan.kept} count={plan.keptCount} />
-      <Steps title="Steps to repeat" steps={plan.again} count={plan.againCount} />
+      <Steps title="Steps to keep" steps={plan.kept} count={plan.keptCount} isKept choice={choice} />
+      <Steps
+        title="Steps to repeat"
+        steps={plan.again}
+        count={plan.againCount}
+        isKept={false}
+        choice={choice}
+      />
     </>
   );
 }
 
 const SHOWN_MAX = 8;
 
-type StepsProps = { readonly title: string; readonly steps: readonly RestartStep[]; readonly count: number };
+type StepsProps = Pick<PlanProps, "choice"> & {
+  readonly isKept: boolean;
+  readonly title: string;
+  readonly steps: readonly RestartStep[];
+  readonly count: number;
+};
 
-function Steps({ title, steps, count }: StepsProps): JSX.Element | null {
+function Steps({ title, steps, count, isKept, choice }: StepsProps): JSX.Element | null {
+  const [showsAll, setShowsAll] = useState(false);
   if (count === 0) return null;
-  const shown = steps.slice(0, SHOWN_MAX);
+  const shown = showsAll ? steps : steps.slice(0, SHOWN_MAX);
+  // A step that the operator has answered a question about is changed through that question.
+  const { keep = [], rerun = [] } = choice?.choices ?? {};
   return (
     <>
       <h3>
         {title} <span>{shownCount(count)}</span>
       </h3>
       <ul>
-        {shown.map(({ commandIndex, type, name, detail, succeeded, sameKey, undo }) => (
+        {shown.map(({ commandIndex, type, name, detail, choiceName, succeeded, sameKey, undo }) => (
           <li key={commandIndex}>
+            {choice && choiceName !== undefined && ![...keep, ...rerun].includes(choiceName) && (
+              <StepToggle
+                step={commandIndex}
+                name={choiceName}
+                offered={{ rerun: isKept, keep: !isKept && !succeeded }}
+                {...choice}
+              />
+            )}
             {!succeeded && <span>did not succeed: </span>}
             <bdi>{shownLine(name ?? detail ?? type)}</bdi>
             {sameKey === true && <span>, with the same idempotency key</span>}
@@ -165,6 +229,11 @@ function Steps({ title, steps, count }: StepsProps): JSX.Element | null {
         ))}
         {count > shown.length && <li>and {shownCount(count - shown.length)} more</li>}
       </ul>
+      {steps.length > shown.length && (
+        <button type="button" onClick={() => setShowsAll(true)}>
+          Show more
+        </button>
+      )}
     </>
   );
 }

@@ -19,6 +19,8 @@ const bills = service("bills", {
     };
     await ctx.run("charge", charge, { retry: { attempts: 2, initialInterval: "1ms" } });
   },
+  lose: (ctx) =>
+    ctx.run("charge", () => assert.fail("no response"), { retry: { attempts: 2, initialInterval: "1ms" } }),
 });
 
 describe("a step in the console", IN_BROWSER, () => {
@@ -35,5 +37,17 @@ describe("a step in the console", IN_BROWSER, () => {
     await page.getByText("the last line").waitFor();
     const [download] = await Promise.all([page.waitForEvent("download"), press(page, "Download")]);
     assert.equal(await readFile(await download.path(), "utf8"), JSON.stringify(STATEMENT));
+  });
+
+  test("shows an unknown outcome, which an operator can record", async () => {
+    const id = await harness.send(["bills", "lose"]);
+    await harness.reaches("bills", "lose", ({ result }) => result === "failure");
+    const page = await harness.open(`/invocations/${id}`);
+    await page.locator("summary", { hasText: "outcome: unknown" }).click();
+    await press(page, "Record outcome…");
+    await page.getByLabel("done", { exact: true }).check();
+    await page.getByLabel("Result (JSON, optional)").fill('"r-17"');
+    await page.getByRole("button", { name: "Record outcome", exact: true }).click();
+    await page.locator("summary", { hasText: "outcome: done (recorded by an operator)" }).waitFor();
   });
 });

@@ -1,20 +1,30 @@
 /** Fetches the journal entries that are not included in an invocation's details. */
 import type { InvocationDetail, JournalEntryInfo } from "@holdfast/client";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 
 import { useSession } from "../frame/session.ts";
 
 type Entries = { readonly entries: readonly JournalEntryInfo[]; readonly error: unknown };
 
-/** Fetches entries until there are `wanted` of them. Entries that had no result are refetched when the journal grows. */
-export function useEntries({ id, journal, journalEntries }: InvocationDetail, wanted: number): Entries {
+/**
+ * Fetches entries until there are `wanted` of them. Entries that had no result are refetched when the journal grows. All entries
+ * are refetched when the invocation completes or `edits` changes, because the outcomes of steps may then differ.
+ */
+export function useEntries(
+  { id, journal, journalEntries, status }: InvocationDetail,
+  wanted: number,
+  edits = 0,
+): Entries {
+  const isCompleted = status === "completed";
+  const version = useRef("");
   const { admin } = useSession();
   const [further, setFurther] = useState<readonly JournalEntryInfo[]>([]);
   const [error, setError] = useState<unknown>();
   useEffect(() => {
     let isLeft = false;
     const readOn = async (): Promise<void> => {
-      const open = further.findIndex(({ completed }) => completed === false);
+      const isStale = version.current !== `${isCompleted} ${edits}`;
+      const open = isStale ? 0 : further.findIndex(({ completed }) => completed === false);
       let known = open < 0 ? further : further.slice(0, open);
       const end = Math.min(journalEntries, Math.max(wanted, journal.length + further.length));
       while (journal.length + known.length < end) {
@@ -24,12 +34,13 @@ export function useEntries({ id, journal, journalEntries }: InvocationDetail, wa
         // Keep the previously fetched later entries on the page until they have been refetched.
         setFurther([...known, ...further.slice(known.length)]);
       }
+      version.current = `${isCompleted} ${edits}`;
       setError(undefined);
     };
     readOn().catch(setError);
     return () => {
       isLeft = true;
     };
-  }, [id, journalEntries, wanted]);
+  }, [id, journalEntries, wanted, isCompleted, edits]);
   return { entries: [...journal, ...further], error };
 }

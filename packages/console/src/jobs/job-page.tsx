@@ -10,7 +10,7 @@ import { useMay, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { BarWithLegend } from "../parts/bar.tsx";
 import { Moment } from "../parts/names.tsx";
-import { jobHeading, jobParts, jobSentence, jobState, whoOrdered } from "./job-words.ts";
+import { jobHeading, jobParts, jobSentence, jobState, restartRemarks, whoOrdered } from "./job-words.ts";
 
 const EVERY_MS = 1_000;
 const CRUMBS = [{ name: "Bulk actions", href: linkTo(["jobs"]) }];
@@ -25,6 +25,7 @@ export function JobPage({ id }: { readonly id: string }): JSX.Element {
       crumbs: CRUMBS,
       failed: "Could not load the bulk action",
     });
+  const remarks = restartRemarks(job);
   return (
     <Page
       title={jobHeading(job)}
@@ -37,6 +38,7 @@ export function JobPage({ id }: { readonly id: string }): JSX.Element {
         <BarWithLegend parts={jobParts(job)} whole={{ title: "Total", amount: job.matched }} />
       </div>
       {!job.finished && <Stop job={job} onDone={askAgain} />}
+      {remarks !== "" && <p>{remarks}</p>}
       <Facts facts={factsOf(job, at)} />
       <Refused job={job} />
       <Restarted job={job} />

@@ -51,3 +51,15 @@ export function jobParts({
   ];
   return parts.filter(({ amount }) => amount > 0);
 }
+
+/** Describes what can still go wrong after a bulk restart. Each sentence ends with a space. */
+export function restartRemarks({ waitingForLock, skippedCallees }: BulkProgress): string {
+  return (
+    (waitingForLock === undefined
+      ? ""
+      : `${shownCount(waitingForLock)} had to wait for a lock, and may still stop if the state has changed. `) +
+    (skippedCallees === undefined
+      ? ""
+      : `Callees that changed during their restart and remain failed: ${shownCount(skippedCallees)}. `)
+  );
+}

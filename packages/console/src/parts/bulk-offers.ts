@@ -85,7 +85,7 @@ export const RUN_AGAIN: BulkOffer = {
     "New invocations on the latest deployment repeat all steps, including those that succeeded. The original invocations are not changed.",
 };
 
-const FROM_FAILED: BulkOffer = {
+export const FROM_FAILED: BulkOffer = {
   name: "Restart from failed step",
   request: { action: "restart", fromCommand: "failed" },
   statuses: actionInfo("restart").appliesTo,
@@ -119,6 +119,7 @@ const BY_ACTION: Readonly<Record<InvocationAction, readonly BulkOffer[]>> = {
   purge: [],
   "complete-step": [],
   "abandon-calls": [],
+  "record-outcome": [],
 };
 
 export const OFFERS: readonly BulkOffer[] = Object.values(BY_ACTION).flat();

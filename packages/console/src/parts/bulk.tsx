@@ -2,7 +2,7 @@
  * Runs a bulk action: the server counts the matches, the operator confirms, and the page shows the progress. The server
  * continues the action even if the page is closed.
  */
-import type { BulkProgress, BulkRequest, InvocationFilter } from "@holdfast/client";
+import type { BulkProgress, BulkRequest, InvocationFilter, RestartChoices } from "@holdfast/client";
 import { counted, parseDuration } from "@holdfast/protocol";
 import {
   Dialog,
@@ -20,8 +20,10 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { useMay, useSession, withReason } from "../frame/session.ts";
+import { restartRemarks } from "../jobs/job-words.ts";
 import { requestFor, type BulkOffer } from "./bulk-offers.ts";
 import { countedFilter } from "./counted-filter.ts";
+import { Questions, type ChoiceProps } from "./restart-choices.tsx";
 import { EditForm, StepCounts, type RestartEdit } from "./restart-edit.tsx";
 import { Problem, useWork } from "./use-work.tsx";
 
@@ -50,7 +52,8 @@ export type Bulk = {
   readonly shown: JSX.Element;
 };
 
-export function useBulk(onDone: () => void): Bulk {
+/** `defaultReason` is recorded if the operator enters no reason. */
+export function useBulk(onDone: () => void, defaultReason = ""): Bulk {
   const { admin } = useSession();
   const [job, setJob] = useState<Job>();
   const [isBusy, setIsBusy] = useState(false);
@@ -58,7 +61,7 @@ export function useBulk(onDone: () => void): Bulk {
   const isAllowed = useMay("operator");
   const follow = async (request: BulkRequest, see: See, reason = ""): Promise<void> => {
     try {
-      const begun = await withReason(admin, reason).invocations.bulk(request);
+      const begun = await withReason(admin, reason || defaultReason).invocations.bulk(request);
       for await (const progress of admin.invocations.followBulk(begun)) see(progress);
     } catch (error) {
       setJob((last) => last && { ...last, problem: errorText(error) });
@@ -103,7 +106,7 @@ export function useBulk(onDone: () => void): Bulk {
             <Question
               job={job}
               plan={plan}
-              onEdit={(edit) => ask(job.offer, withEdit(job, edit))}
+              onPreview={(edit, choices) => ask(job.offer, { ...withEdit(job, edit), ...choices })}
               onYes={(reason, delay) => void run(withDelay(job, delay), reason)}
             />
           </Dialog>
@@ -132,57 +135,63 @@ function withEdit({ offer, request: { filter } }: Job, edit: RestartEdit): BulkR
 }
 
 type QuestionProps = {
-  readonly onEdit: (edit: RestartEdit) => void;
+  readonly onPreview: (edit: RestartEdit, choices: RestartChoices) => void;
   readonly job: Job;
   readonly plan: BulkProgress | undefined;
   /** Called on confirmation. `delay` is the new start delay for invocations that have not started. */
   readonly onYes: (reason: string, delay: string | undefined) => void;
 };
 
-function Question({ job: { offer, request, problem }, plan, onEdit, onYes }: QuestionProps): JSX.Element {
+function Question({ job: { offer, request, problem }, plan, onPreview, onYes }: QuestionProps): JSX.Element {
   const [delay, setDelay] = useState(offer.request.delay);
   const [isTyped, setIsTyped] = useState(false);
+  const [edit, setEdit] = useState<RestartEdit>({});
+  const [choices, setChoices] = useState<RestartChoices>({});
+  const [previewed, setPreviewed] = useState(choices);
+  const choice: ChoiceProps = { choices, onChange: setChoices };
+  const preview = (applied: RestartEdit): void => {
+    setEdit(applied);
+    setPreviewed(choices);
+    onPreview(applied, choices);
+  };
+  const isFromFailure = request.fromCommand === "failed";
   const isNoTime = delay !== undefined && parseDuration(delay) === undefined;
   const count = plan?.finished === true ? plan.done : undefined;
   return (
     <>
-      <h2 id="bulk-question">{titleOf(offer, count)}</h2>
+      <h2 id="bulk-question">
+        {count === 0 && plan?.questions ? "These restarts need your choices" : titleOf(offer, count)}
+      </h2>
       {count === undefined && problem === undefined && (
         <p role="status">Counting… {plan !== undefined && plan.matched > 0 && shownCount(plan.matched)}</p>
       )}
-      {problem !== undefined && (
-        <p class="problem" role="alert">
-          {problem}
-        </p>
-      )}
+      <Problem text={problem ?? plan?.stopped} />
       {count !== 0 && offer.warning !== undefined && <p>{warningOf(offer, request)}</p>}
-      {count !== 0 && delay !== undefined && (
-        <label>
-          Start in{" "}
-          <input
-            value={delay}
-            aria-invalid={isNoTime}
-            placeholder="10m, 2h or 3d"
-            onInput={({ currentTarget }) => setDelay(currentTarget.value)}
-          />
-        </label>
-      )}
+      {count !== 0 && delay !== undefined && <DelayField delay={delay} onChange={setDelay} />}
       {offer.request.action === "restart" && (
         <EditForm
           onTyped={() => setIsTyped(true)}
-          onEdit={(edit) => {
+          onEdit={(typed) => {
             setIsTyped(false);
-            onEdit(edit);
+            preview(typed);
           }}
         />
       )}
       {offer.request.action === "move" && <MoveRemarks plan={plan} />}
-      {plan?.steps !== undefined && <StepCounts steps={plan.steps} />}
+      <Questions questions={plan?.questions} canReread={isFromFailure} {...choice} />
+      {plan?.steps !== undefined && (
+        <StepCounts steps={plan.steps} choice={isFromFailure ? choice : undefined} />
+      )}
       {plan?.finished === true && <Rest progress={plan} />}
       <Form onSubmit={(event) => onYes(fieldOf(event, REASON_FIELD), delay)}>
         {count !== undefined && count > 0 && <ReasonField />}
         <div class="actions">
-          {count !== undefined && count > 0 && (
+          {choices !== previewed && (
+            <button type="button" class="main" onClick={() => preview(edit)}>
+              Preview
+            </button>
+          )}
+          {count !== undefined && count > 0 && choices === previewed && (
             <button
               class={offer.request.action === "kill" ? "main final" : "main"}
               disabled={isNoTime || isTyped}
@@ -196,6 +205,22 @@ function Question({ job: { offer, request, problem }, plan, onEdit, onYes }: Que
         </div>
       </Form>
     </>
+  );
+}
+
+type DelayFieldProps = { readonly delay: string; readonly onChange: (delay: string) => void };
+
+function DelayField({ delay, onChange }: DelayFieldProps): JSX.Element {
+  return (
+    <label>
+      Start in{" "}
+      <input
+        value={delay}
+        aria-invalid={parseDuration(delay) === undefined}
+        placeholder="10m, 2h or 3d"
+        onInput={({ currentTarget }) => onChange(currentTarget.value)}
+      />
+    </label>
   );
 }
 
@@ -249,6 +274,7 @@ function Progress({ offer, progress, hasProblem }: ProgressProps): JSX.Element {
       <p role="status">
         {finished && `${shownCount(done)} ${offer.done}. `}
         {stopped !== undefined && `Ended early: ${stopped}. `}
+        {restartRemarks(progress)}
         <a href={linkTo(["jobs", progress.id])}>View job</a>
       </p>
       {finished && <Rest progress={progress} />}

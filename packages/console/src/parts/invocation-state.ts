@@ -5,7 +5,7 @@ import type { State } from "@holdfast/ui";
 
 export const RUNS: State = { word: "Running", mark: "run" };
 const BY_REASON: Readonly<Record<WaitReason, State>> = {
-  decision: { word: "Awaiting promise", mark: "ask" },
+  decision: { word: "Awaiting promise or event", mark: "ask" },
   paused: { word: "Paused", mark: "pause" },
   "no-process": { word: "Unavailable", mark: "off" },
   retry: { word: "Retrying", mark: "retry" },
@@ -34,7 +34,8 @@ export function stateOf({
   if (status === "completed") return result === "failure" ? FAILED : DONE;
   // Promises and events share one wait reason.
   const wait = waitingFor?.find(({ kind }) => kind === "event" || kind === "promise" || kind === "awakeable");
-  if (reason?.kind === "decision" && wait?.kind === "event") return { word: "Awaiting event", mark: "ask" };
+  if (reason?.kind === "decision")
+    return { word: wait?.kind === "event" ? "Awaiting event" : "Awaiting promise", mark: "ask" };
   return reason === undefined ? RUNS : waitState(reason.kind);
 }
 

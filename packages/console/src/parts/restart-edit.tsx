@@ -6,6 +6,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { typedJson } from "../forms/typed-json.ts";
+import { StepToggle, type ChoiceProps } from "./restart-choices.tsx";
 import { Problem } from "./use-work.tsx";
 
 export type RestartEdit = Pick<BulkRequest, "patch" | "result">;
@@ -57,7 +58,13 @@ export function EditForm({ onTyped, onEdit }: EditFormProps): JSX.Element {
   );
 }
 
-export function StepCounts({ steps }: { readonly steps: readonly RestartStepCount[] }): JSX.Element {
+type StepCountsProps = {
+  readonly steps: readonly RestartStepCount[];
+  /** If undefined, the plan cannot be changed. */
+  readonly choice: ChoiceProps | undefined;
+};
+
+export function StepCounts({ steps, choice }: StepCountsProps): JSX.Element {
   return (
     <table class="step-counts" aria-label="Steps">
       <thead>
@@ -69,9 +76,17 @@ export function StepCounts({ steps }: { readonly steps: readonly RestartStepCoun
         </tr>
       </thead>
       <tbody>
-        {steps.map(({ name, kept, again, sameKey }) => (
+        {steps.map(({ name, choiceName, kept, again, failed = 0, sameKey }) => (
           <tr key={name}>
             <td>
+              {choice && choiceName !== undefined && (
+                <StepToggle
+                  step={choiceName}
+                  name={name}
+                  offered={{ rerun: kept > 0, keep: failed > 0 }}
+                  {...choice}
+                />
+              )}
               <Name>{name}</Name>
             </td>
             <td>{shownCount(kept)}</td>

@@ -1,4 +1,11 @@
-import { checkHeadline, checkNotes } from "@holdfast/protocol";
+import {
+  checkHeadline,
+  checkNotes,
+  formerTriggerName,
+  TRIGGER_KIND_LABELS,
+  triggerWarnings,
+  type TriggerChange,
+} from "@holdfast/protocol";
 import { Name, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 
@@ -13,14 +20,30 @@ const WORDS = {
   removed: "will be removed",
 } as const;
 
-export function Changes({ trial: { changes, objections, open } }: { readonly trial: Trial }): JSX.Element {
+const TRIGGER_CHANGES = {
+  added: "will be added",
+  removed: "will be removed",
+  renamed: "will be renamed",
+  changed: "will change",
+  "left-behind": "will keep running the old code",
+  doubled: "will be doubled",
+} as const;
+
+export function Changes({ trial }: { readonly trial: Trial }): JSX.Element {
+  const { triggers, objections, open } = trial;
+  // The response repeats the warnings of triggers among those of services.
+  const repeated = new Set(triggerWarnings(triggers));
+  const changes = trial.changes.map((each) => ({
+    ...each,
+    warnings: each.warnings.filter((warning) => !repeated.has(warning)),
+  }));
   return (
     <>
       <ul class="lines">
         {changes.map(({ service, change, handlersAdded, handlersRemoved, warnings }) => (
           <li key={service}>
             <Name>{service}</Name> {WORDS[change]}
-            {change === "unchanged" && warnings.length > 0 && (
+            {warnings.length > 0 && (
               <span class="more">
                 <b>{warnings.join("; ")}</b>
               </span>
@@ -40,6 +63,16 @@ export function Changes({ trial: { changes, objections, open } }: { readonly tri
           </li>
         ))}
       </ul>
+      {triggers.length > 0 && (
+        <ul class="lines" aria-label="Triggers">
+          {triggers.map((trigger) => (
+            <Trigger
+              key={[trigger.kind, trigger.name, trigger.service, trigger.handler].join()}
+              trigger={trigger}
+            />
+          ))}
+        </ul>
+      )}
       <ScheduleWarnings warnings={changes.flatMap(({ scheduleWarnings = [] }) => scheduleWarnings)} />
       {open !== undefined && (
         <>
@@ -59,5 +92,30 @@ export function Changes({ trial: { changes, objections, open } }: { readonly tri
         </p>
       ))}
     </>
+  );
+}
+
+function Trigger({ trigger }: { readonly trigger: TriggerChange }): JSX.Element {
+  const { kind, name, service, handler, change, warning } = trigger;
+  const former = formerTriggerName(trigger);
+  return (
+    <li>
+      <span>
+        The {TRIGGER_KIND_LABELS[kind]} <Name>{name}</Name> {TRIGGER_CHANGES[change]}
+      </span>
+      <span class="more">
+        handler: <Name>{`${service}/${handler}`}</Name>
+        {former !== undefined && (
+          <>
+            , former name: <Name>{former}</Name>
+          </>
+        )}
+      </span>
+      {warning !== undefined && (
+        <span class="more">
+          <StateMark mark="warn" /> <bdi>{warning}</bdi>
+        </span>
+      )}
+    </li>
   );
 }

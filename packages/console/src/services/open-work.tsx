@@ -46,9 +46,7 @@ export function SinceNames(): JSX.Element {
       </h2>
       {names !== undefined && (
         <ul class="lines">
-          {names.length === 0 && (
-            <li>No in-flight invocation needs a name, and none was found in the handlers' source code.</li>
-          )}
+          {names.length === 0 && <li>No in-flight invocation has reached a ctx.since call.</li>}
           {names.map((name) => (
             <Since key={name.name} since={name} />
           ))}

@@ -44,7 +44,10 @@ function Registration({ onDone, onLeave }: RegistrationProps): JSX.Element {
       );
       return;
     }
-    const { deployment, created, replaced } = await admin.deployments.register(trial.request);
+    const { deployment, created, replaced } = await admin.deployments.register({
+      ...trial.request,
+      checkCalls: true,
+    });
     onDone(
       `${created || replaced ? "Registered" : "Already registered"}: ${deployment?.id ?? trial.request.url}.`,
     );

@@ -23,7 +23,6 @@ import {
   ReasonField,
   Sentence,
   shownCount,
-  useConfirmation,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -31,6 +30,8 @@ import { useState } from "preact/hooks";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { ResumeButton } from "../limits/resume-button.tsx";
+import { FROM_FAILED } from "../parts/bulk-offers.ts";
+import { useBulk } from "../parts/bulk.tsx";
 import { Problem, useWork } from "../parts/use-work.tsx";
 import { CheckGroups } from "./check-groups.tsx";
 
@@ -214,45 +215,20 @@ function focus(element: HTMLElement | null): void {
 }
 
 function Failed({ rollBack, because }: Pick<DoneProps, "rollBack" | "because">): JSX.Element {
-  const { admin } = useSession();
   const { ids, count } = rollBack.failed;
-  const [said, setSaid] = useState<string>();
-  const { isBusy, problem, perform } = useWork();
-  const { ask, dialog } = useConfirmation();
-  const runAgain = async (): Promise<void> => {
-    let last = await admin
-      .because(because)
-      .invocations.bulk({ action: "restart", fromCommand: "failed", filter: { ids } });
-    for await (const progress of admin.invocations.followBulk(last)) last = progress;
-    const why = last.failed[0]?.message ?? last.leftOut[0]?.reason ?? "repeat the rollback to restart them";
-    setSaid(
-      `Restarted ${shownCount(last.done)} of ${shownCount(count)}.${last.done < count ? ` The rest were not restarted: ${why}.` : ""}`,
-    );
-  };
+  const bulk = useBulk(() => {}, because);
   return (
     <>
-      <p role="status">
-        <bdi>{shownLine(said ?? rollBackFailures(rollBack) ?? "")}</bdi>
+      <p>
+        <Name>{rollBackFailures(rollBack) ?? ""}</Name>
+        {count > ids.length && " After these have been restarted, repeat the rollback to restart the rest."}
       </p>
-      {said === undefined && (
-        <div class="actions">
-          <button
-            disabled={isBusy}
-            onClick={() =>
-              ask({
-                title: `Restart ${counted(ids.length, "invocation")}?`,
-                text: "New invocations keep the steps that succeeded and run the remaining steps.",
-                yes: "Restart",
-                onYes: () => void perform(runAgain),
-              })
-            }
-          >
-            Restart {shownCount(ids.length)} from failed step…
-          </button>
-        </div>
-      )}
-      <Problem text={problem} />
-      {dialog}
+      <div class="actions">
+        <button disabled={bulk.isBusy} onClick={() => bulk.begin(FROM_FAILED, { ids }, true)}>
+          Restart {shownCount(ids.length)} from failed step…
+        </button>
+      </div>
+      {bulk.shown}
     </>
   );
 }

@@ -100,6 +100,28 @@ describe("services in the console", IN_BROWSER, () => {
     await page.getByText(`Removed ${first}.`).waitFor();
   });
 
+  test("the preview of a registration lists the triggers that change, with their warnings", async () => {
+    const handlers = { charge: handler({ schedule: { cron: "@yearly" } }, async () => {}) };
+    const unchanged = service("ledger", { read: async () => {} });
+    await harness.deploy([unchanged, service("dues", handlers)]);
+    const preview = async (options) => {
+      const { url } = await harness.serve([unchanged, service("fees", options, handlers)]);
+      const page = await harness.open("/services");
+      await press(page, "Register a deployment…");
+      const form = page.getByRole("form", { name: "Register a deployment" });
+      await form.getByLabel("Deployment URL").fill(url);
+      await press(form, "Preview changes");
+      return form;
+    };
+    const doubled = await preview({});
+    await doubled.getByText("The schedule dues/charge will be doubled").waitFor();
+    assert.equal(await doubled.getByText(/each occurrence starts both handlers/).count(), 1);
+    const renamed = await preview({ renamedFrom: "dues" });
+    await renamed.getByText("The schedule fees/charge will be renamed").waitFor();
+    await renamed.getByText("former name: dues/charge").waitFor();
+    await renamed.getByText(/does not transfer idempotency keys to fees\/charge/).waitFor();
+  });
+
   test("the console shows which invocations are compatible, which lack a deployment, and which names are still needed", async () => {
     const billing = (step, options = {}) =>
       service("billing", options, {
@@ -225,8 +247,8 @@ describe("services in the console", IN_BROWSER, () => {
       .waitFor();
     await dialog.getByLabel(/^Reason/).fill("no fees");
     await press(dialog, "Roll back");
-    await pressAndConfirm(dialog, "Restart 1 from failed step", "Restart");
-    await dialog.getByText("Restarted 1 of 1.").waitFor();
+    await pressAndConfirm(dialog, "Restart 1 from failed step", "Restart 1");
+    await dialog.getByText("1 restarted.").waitFor();
     await harness.reaches("fees", "take", ({ result }) => result === "success");
   });
 

@@ -7,12 +7,14 @@ import {
   withoutOtherServices,
   type CheckReport,
   type ServiceChange,
+  type TriggerChange,
 } from "@holdfast/protocol";
 
 export type Trial = {
   /** The request, including the flags that the server requires to accept it. */
   readonly request: RegisterDeploymentRequest;
   readonly changes: readonly ServiceChange[];
+  readonly triggers: readonly TriggerChange[];
   /** The reasons why the server would reject the request without those flags. */
   readonly objections: readonly string[];
   /**
@@ -29,7 +31,7 @@ export async function tryRegistration(
 ): Promise<Trial> {
   try {
     const planned = await deployments.register({ ...request, dryRun: true });
-    const trial = { request, changes: planned.changes, objections };
+    const trial = { request, changes: planned.changes, triggers: planned.triggers ?? [], objections };
     if (!mayConcernOpenWork(planned, request.force === true)) return trial;
     const check = withoutOtherServices(await deployments.check({ url: request.url }));
     return !hasVerdicts(check)

@@ -14,6 +14,7 @@ const environment = { ...process.env, HOLDFAST_TOKEN: TOKEN };
 export async function failedCommands(
   harness: ConsoleHarness,
   paths: readonly string[],
+  ways: readonly string[] = ["CLI", "SQL", "curl"],
 ): Promise<readonly string[]> {
   const failed: string[] = [];
   const page = await harness.open("/");
@@ -24,7 +25,7 @@ export async function failedCommands(
     await heading(page);
     await press(page, "CLI");
     const commands = page.getByRole("region", { name: "Equivalent commands" });
-    for (const way of ["CLI", "SQL", "curl"]) {
+    for (const way of ways) {
       const command = await commands.getByRole("group", { name: way }).locator("code").innerText();
       await promisify(execFile)("bash", ["-c", SHELL + command], { env: environment }).catch((error: Error) =>
         failed.push(`${path}: ${error.message}`),

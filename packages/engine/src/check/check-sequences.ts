@@ -45,8 +45,9 @@ export class SequenceCheck {
     for (const [key, stream] of rowsIn(streams, "streams")) {
       report(key, checkPages(stream, stored));
       report(key, this.#checkWriters(key, stream));
-      report(key, timers.claim("stream", key, stream.pages.length === 0 ? 0 : 1));
-      if (stream.pages.length > 0 && this.#tables.timers.get(stream.timer)?.id !== key)
+      const hasTimer = stream.pages.length > 0 || stream.timer !== "";
+      report(key, timers.claim("stream", key, Number(hasTimer)));
+      if (hasTimer && this.#tables.timers.get(stream.timer)?.id !== key)
         report(key, "does not refer to its timer");
     }
     for (const [key, list] of rowsIn(lists, "lists")) {
@@ -69,8 +70,8 @@ export class SequenceCheck {
     return count > 0 && pages[0]?.first !== 0 ? "is in use, but its first items were removed" : undefined;
   }
 
-  #checkWriters(key: string, { writers, pages }: Readonly<StreamRow>): string | undefined {
-    if (writers.size === 0 && pages.length === 0)
+  #checkWriters(key: string, { writers, pages, timer }: Readonly<StreamRow>): string | undefined {
+    if (writers.size === 0 && pages.length === 0 && timer === "")
       return "has no pages and no writers, so it would never be removed";
     for (const [id, executions] of writers) {
       if (this.#tables.partitions.remoteOwnerOf(id) !== undefined) continue;

@@ -4,9 +4,11 @@ import type {
   BatchRow,
   CancelLinkRow,
   EventRow,
+  EventStatus,
   NewEvent,
   PendingEventRow,
   Recipient,
+  RetainedEventRow,
   Start,
 } from "../event-rows.ts";
 import type { EmitEventRecord } from "../record.ts";
@@ -21,15 +23,23 @@ export function jsonCodec<Row>(what: string): RowCodec<Row> {
   );
 }
 
-export const EVENT_CODEC: RowCodec<EventRow> = rowCodec<EventRow>(
+/** Precedes the status of an event without an origin. Real origins are numbered from 1. */
+const NO_ORIGIN = [0, 0] as const;
+
+export const EVENT_CODEC: RowCodec<RetainedEventRow> = rowCodec<RetainedEventRow>(
   "An event",
-  (writer, row) => {
-    writeEvent(writer, row);
-    for (const part of row.origin ?? []) writer.uint(part);
+  (writer, { position, id, value, origin, ...status }) => {
+    writeEvent(writer, { position, id, value });
+    const hasStatus = Object.keys(status).length > 0;
+    for (const part of origin ?? (hasStatus ? NO_ORIGIN : [])) writer.uint(part);
+    if (hasStatus) writer.string(JSON.stringify(status));
   },
   (reader) => {
     const row = readEvent(reader);
-    return reader.done ? row : { ...row, origin: [reader.uint(), reader.uint()] };
+    if (reader.done) return row;
+    const origin = [reader.uint(), reader.uint()] as const;
+    if (reader.done) return { ...row, origin };
+    return { ...row, ...(origin[1] > 0 && { origin }), ...(reader.json() as EventStatus) };
   },
 );
 

@@ -338,6 +338,7 @@ function actionSample(kind: (typeof ACTION_KINDS)[number]): Sample {
     duration: () => 1_000 + ++made,
     deployment: () => `dp_${++made}`,
     completion: () => ++made,
+    outcome: () => "undone",
     result: () => ({ kind: "value", value: bytesOf(`result ${++made}`) }),
   });
   return { ...recordSample(body, 0), name: `action ${kind}` };
@@ -462,7 +463,26 @@ const SAMPLES: readonly Sample[] = [
     },
     0,
   ),
+  recordSample(
+    { kind: "delete-events", events: [["topics/ paid k", 7]], batched: [["batches/ a b ", 7]] },
+    0,
+  ),
+  recordSample({ kind: "forget-events", events: [["topics/ paid k", 7]] }, 0),
+  recordSample(
+    {
+      kind: "redeliver-event",
+      event: ["topics/ paid k", 7],
+      recipient: { service: "mail", handler: "send", id: "inv_1" },
+      again: false,
+    },
+    0,
+  ),
   recordSample({ kind: "patch-state", ...SCOPED_KEY, expectedVersion: 3, entries: [], clearsLists: true }, 0),
+  recordSample(
+    { kind: "patch-state", ...SCOPED_KEY, expectedVersion: 3, entries: [], removedLists: ["a"] },
+    1,
+  ),
+  recordSample({ kind: "trim-streams", keys: ["streams//build"], cause: "operator" }, 0),
   recordSample({ kind: "count-running", service: "mail", version: 2, ids: ["inv_1"] }, 0),
   recordSample(
     { kind: "set-placement", placement: { count: 2, slots: [0, 1], pinned: ["a"], partition: 1 } },

@@ -19,9 +19,6 @@ import type { Placement } from "../placement.ts";
 import {
   ACTION_KINDS,
   ACTION_RECORDS,
-  actionFieldsOf,
-  actionRecord,
-  type ActionFieldTypes,
   type ActionRecord,
   type CarryOver,
   type DocumentChange,
@@ -35,6 +32,7 @@ import {
 } from "../record.ts";
 import type { CallExtras, ServiceOverrides } from "../rows.ts";
 import type { ScheduleChange, ScheduleTick } from "../schedule-rows.ts";
+import { readAction, writeAction } from "./action-codec.ts";
 import { BinaryReader, type BinaryWriter, DecodeError } from "./binary.ts";
 import { readEmitEvent, writeEmitEvent } from "./event-codec.ts";
 import { readMove, writeMove } from "./move-codec.ts";
@@ -77,9 +75,13 @@ const OTHER_CODES = {
   "schedules-due": 26,
   "restart-slice": 27,
   "emit-event": 28,
+  "delete-events": 34,
+  "redeliver-event": 35,
+  "forget-events": 36,
   receive: 29,
   "set-placement": 30,
   "count-running": 31,
+  "trim-streams": 37,
 } as const satisfies Readonly<Record<Exclude<RecordBody, ActionRecord>["kind"], number>>;
 
 export const KIND_CODES = {
@@ -87,10 +89,12 @@ export const KIND_CODES = {
   ...Object.fromEntries(ACTION_KINDS.map((kind) => [kind, ACTION_RECORDS[kind].code])),
 } as Readonly<Record<RecordBody["kind"], number>>;
 
-/** The record kinds, indexed by their on-disk code. */
+/** The record kinds, in the order of their on-disk codes. */
 export const RECORD_KINDS = (Object.keys(KIND_CODES) as Array<RecordBody["kind"]>).toSorted(
   (a, b) => KIND_CODES[a] - KIND_CODES[b],
 );
+
+const KINDS_BY_CODE = new Map(RECORD_KINDS.map((kind) => [KIND_CODES[kind], kind]));
 
 export class RecordVersionError extends Error {
   override readonly name = "RecordVersionError";
@@ -139,7 +143,10 @@ export function encodeRecord(writer: BinaryWriter, record: LogRecord): void {
 }
 
 function extrasOf(body: RecordBody): object | undefined {
-  if (body.kind === "patch-state") return body.clearsLists && { clearsLists: true };
+  if (body.kind === "patch-state") {
+    const { clearsLists, removedLists } = body;
+    return (clearsLists ?? removedLists) && { clearsLists, removedLists };
+  }
   return body.kind === "invoke" ? body.extras : undefined;
 }
 
@@ -304,6 +311,10 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
       return writeEmitEvent(writer, body);
     case "receive":
       return writeReceive(writer, body);
+    case "delete-events":
+    case "redeliver-event":
+    case "forget-events":
+    case "trim-streams":
     case "count-running":
       return writer.string(JSON.stringify(body));
     case "set-placement":
@@ -316,34 +327,6 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
     default:
       writeAction(writer, body);
   }
-}
-
-function writeAction(writer: BinaryWriter, record: ActionRecord): void {
-  const write: { readonly [Type in keyof ActionFieldTypes]: (value: ActionFieldTypes[Type]) => void } = {
-    text: (value) => writer.string(value),
-    flag: (value) => writer.bool(value),
-    count: (value) => writer.uint(value),
-    time: (value) => writer.uint(value),
-    duration: (value) => writer.uint(value),
-    deployment: (value) => writer.optionalString(value),
-    completion: (value) => writer.uint(value),
-    result: (value) => writeResult(writer, value),
-  };
-  writer.string(record.id);
-  for (const { type, value } of actionFieldsOf(record)) write[type](value as never);
-}
-
-function readAction(reader: BinaryReader, kind: ActionRecord["kind"]): ActionRecord {
-  return actionRecord(kind, reader.string(), {
-    text: () => reader.string(),
-    flag: () => reader.bool(),
-    count: () => reader.uint(),
-    time: () => reader.uint(),
-    duration: () => reader.uint(),
-    deployment: () => reader.optionalString(),
-    completion: () => reader.uint(),
-    result: () => readResult(reader),
-  });
 }
 
 function writeDocuments(writer: BinaryWriter, documents: readonly DocumentChange[]): void {
@@ -425,7 +408,7 @@ function decodePlain(reader: BinaryReader, version: number): LogRecord {
     );
   }
   const code = reader.byte();
-  const kind = RECORD_KINDS[code];
+  const kind = KINDS_BY_CODE.get(code);
   if (kind === undefined) {
     throw new RecordVersionError(
       `The log contains a record of unknown kind ${code}. Upgrade Holdfast to open this directory.`,
@@ -565,8 +548,13 @@ function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): R
       return { kind, ticks: reader.json() as ScheduleTick[] };
     case "emit-event":
       return readEmitEvent(reader);
+    case "delete-events":
+    case "redeliver-event":
+    case "forget-events":
+      return reader.json() as RecordBody;
     case "receive":
       return readReceive(reader);
+    case "trim-streams":
     case "count-running":
       return reader.json() as RecordBody;
     case "set-placement":

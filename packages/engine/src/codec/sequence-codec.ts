@@ -50,6 +50,7 @@ export const STREAM_CODEC: RowCodec<StreamRow> = rowCodec(
       writeNumbers(writer, executions);
     }
     writeNumbers(writer, row.withdrawn);
+    if (row.keepFailed === true) writer.bool(true);
   },
   (reader) => ({
     ...readSequence(reader),
@@ -59,6 +60,7 @@ export const STREAM_CODEC: RowCodec<StreamRow> = rowCodec(
     timer: reader.string(),
     writers: new Map(readAll(reader, () => [reader.string(), readNumbers(reader)] as const)),
     withdrawn: readNumbers(reader),
+    ...(!reader.done && reader.bool() ? { keepFailed: true as const } : {}),
   }),
 );
 

@@ -255,6 +255,7 @@ export class Split {
     const [kind = "", second = ""] = key.split("/");
     if (["partition", "limit-rules", "tag-paths", "event-log", "events", "event-ids"].includes(kind))
       return "all";
+    if (kind === "expired-events") return "all";
     if (kind === "backlog" || kind === "log-mark" || kind === "cancel-links") return "none";
     if (kind === "batches" || kind.startsWith("schedule")) return partition;
     switch (kind) {

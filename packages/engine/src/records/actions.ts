@@ -13,6 +13,7 @@ import { killInvocation, previewKill } from "./kill.ts";
 import { previewMove } from "./move.ts";
 import { pauseRunning, previewPause } from "./pause.ts";
 import { previewPurge, purgeInvocation } from "./purge.ts";
+import { previewStoreOutcome, storeOutcome } from "./record-outcome.ts";
 import { previewReschedule, rescheduleInvocation } from "./reschedule.ts";
 import { previewRestart, restartInvocation } from "./restart.ts";
 import { previewResume, resumeInvocation } from "./resume.ts";
@@ -44,6 +45,7 @@ const RULES: { readonly [Kind in keyof ActionRecords]: Rule<ActionRecords[Kind]>
   },
   "complete-step": { preview: previewCompleteStep, apply: completeStep },
   "abandon-calls": { preview: previewAbandonCalls, apply: abandonCalls },
+  "record-outcome": { preview: previewStoreOutcome, apply: storeOutcome },
 };
 
 export function previewRecord(tables: Tables, record: ActionRecord | MoveRecord): Outcome {

@@ -8,8 +8,9 @@ import { failAttempt } from "../rules/attempt-end.ts";
 import { DEPLOYMENT_BUSY, DEPLOYMENT_UNAVAILABLE, noteRejection, SESSION_CLOSED } from "../rules/breaker.ts";
 import { cancelCallTree } from "../rules/cancel-tree.ts";
 import type { Fold } from "../rules/fold.ts";
+import { carryOverInterruptions } from "../rules/interruptions.ts";
 import { attemptIsOver } from "../rules/refusals.ts";
-import { countUnreached, isUnreached } from "../rules/unreached.ts";
+import { countUnreached, isUnreached, START_REJECTED } from "../rules/unreached.ts";
 
 export function loseAttempt(fold: Fold, record: AttemptLostRecord): Outcome {
   const known = fold.tables.invocations.get(record.id);
@@ -21,7 +22,10 @@ export function loseAttempt(fold: Fold, record: AttemptLostRecord): Outcome {
   const code = isBusy ? DEPLOYMENT_UNAVAILABLE : record.code;
   const isRejected = code === DEPLOYMENT_UNAVAILABLE && isSeventhEdition(fold.tables.settings);
   const isThrottled = isRejected && noteRejection(fold, row, record.message, isBusy);
-  if (isRejected && record.code !== SESSION_CLOSED) countUnreached(fold, row);
+  if ((isRejected && record.code !== SESSION_CLOSED) || code === START_REJECTED) {
+    countUnreached(fold, row);
+    carryOverInterruptions(fold, row);
+  }
   if (isUnreached(row) && row.cancelledInAttempt > 0) {
     // The cancellation arrived while the attempt was connecting.
     cancelCallTree(fold, row.id, "");

@@ -5,8 +5,8 @@ import type { Outcome } from "../effect.ts";
 import { isSixthEdition } from "../limits.ts";
 import type { ChangeScheduleRecord } from "../record.ts";
 import type { Fold } from "../rules/fold.ts";
-import { isCovered, periodOfAllRuns, unstartedRuns } from "../rules/schedule-coverage.ts";
-import { deletedProfile } from "../rules/schedule-profile.ts";
+import { isCovered, unstartedRuns } from "../rules/schedule-coverage.ts";
+import { deleteSchedule } from "../rules/schedule-profile.ts";
 import {
   armSchedule,
   changeSettings,
@@ -16,7 +16,6 @@ import {
   settingsOfSchedule,
   withoutReplaced,
 } from "../rules/schedules.ts";
-import { clearTimer } from "../rules/timers.ts";
 import type { ScheduleChange, ScheduleRow } from "../schedule-rows.ts";
 import { byCodeUnit } from "../tables/key-order.ts";
 import { admitRequested } from "./schedules-due.ts";
@@ -93,15 +92,8 @@ function update(fold: Fold, row: ScheduleRow, change: ScheduleChange & { op: "up
 }
 
 function remove(fold: Fold, row: ScheduleRow): Outcome {
-  const { schedules, settings } = fold.tables;
   if (row.declared !== undefined && row.ended?.why !== "undeclared") return refuseDeclared(row.name);
-  if (row.timer !== "") clearTimer(fold, row.timer);
-  const period = isSixthEdition(settings) ? periodOfAllRuns(row, fold.at) : undefined;
-  if (period !== undefined) {
-    schedules.rememberDeleted(row.name, period);
-    schedules.keepProfile(deletedProfile(row, period, fold.at));
-  }
-  schedules.delete(row);
+  deleteSchedule(fold, row);
   return OK;
 }
 

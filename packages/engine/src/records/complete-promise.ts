@@ -10,6 +10,7 @@ import type { CompletePromiseRecord } from "../record.ts";
 import type { Fold, Refusal } from "../rules/fold.ts";
 import { NEXT_RUN_PROMISE } from "../rules/next-run.ts";
 import { runOf, settlePromise, type PromiseName } from "../rules/promises.ts";
+import { forgetReleasedRun } from "../rules/submit.ts";
 import type { ObjectName, Tables } from "../tables/tables.ts";
 
 export function completePromiseFromOutside(fold: Fold, record: CompletePromiseRecord): Outcome {
@@ -18,6 +19,7 @@ export function completePromiseFromOutside(fold: Fold, record: CompletePromiseRe
     ? refuseUnknown(fold.tables, record)
     : refuseBeforeRun(fold.tables, record);
   if (refusal !== undefined) return { ok: false, ...refusal };
+  forgetReleasedRun(fold, record);
   const settled = settlePromise(fold, record, record.result);
   switch (settled.kind) {
     case "settled":

@@ -2,11 +2,11 @@
  * Accepts an event. One record stores the event and fixes its recipients: the subscribed handlers, and the invocations that
  * are waiting. Delivery may continue in slices, and nothing that happens later can reject it.
  */
-import { eventProblem, flowOf, flowProblem } from "@holdfast/protocol";
+import { eventProblem, flowOf, flowProblem, hasRenamedSubscriber } from "@holdfast/protocol";
 
 import type { Outcome } from "../effect.ts";
-import type { NewEvent, Recipient, Start } from "../event-rows.ts";
-import { PENDING_EVENTS_MAX } from "../limits.ts";
+import type { EventStatus, NewEvent, Recipient, Start } from "../event-rows.ts";
+import { isEighthEdition, PENDING_EVENTS_MAX } from "../limits.ts";
 import { COORDINATOR } from "../placement.ts";
 import type { EmitEventRecord } from "../record.ts";
 import { startCancelSweep } from "../rules/cancel-on.ts";
@@ -14,6 +14,7 @@ import { cancelBatchedEvents, queueStarts } from "../rules/event-starts.ts";
 import { storeEvent } from "../rules/event-topics.ts";
 import { wakeWaiters } from "../rules/event-waits.ts";
 import type { Fold, Refusal } from "../rules/fold.ts";
+import { countMissed, recipientName } from "../rules/lost-subscriptions.ts";
 import { runOf } from "../rules/promises.ts";
 import { broadcastEvent, refuseBusyPartitions } from "../rules/shared-events.ts";
 import { isRefusal, refuseFullInbox, resolveTarget } from "../rules/submit.ts";
@@ -64,7 +65,9 @@ export function planEvent(
   for (const { service, handler, id } of recipients) {
     // A deployment may have been registered since the proposer listed the recipients.
     const manifest = fold.tables.service(service)?.handlers.get(handler);
-    if (manifest?.on?.includes(event.name) !== true) continue;
+    if (manifest === undefined) continue;
+    if (manifest.on?.includes(event.name) !== true && !wasRenamed(fold, { service, handler }, event.name))
+      continue;
     const isKeyed = manifest.kind !== "plain";
     if (isKeyed && event.key === "") {
       const message = `The event "${event.name}" needs a key, because ${service}/${handler} subscribes to it`;
@@ -79,9 +82,18 @@ export function planEvent(
   return { isDuplicate: false, starts };
 }
 
+/** The former name of a subscriber runs the same code, so it takes an event whose recipients were listed before the rename. */
+function wasRenamed({ tables }: Fold, recipient: Omit<Recipient, "id">, event: string): boolean {
+  return hasRenamedSubscriber(
+    Array.from(tables.services.values(), ({ manifest }) => manifest),
+    recipient,
+    event,
+  );
+}
+
 /** Stores an event that `planEvent` has accepted, and begins to deliver it. Returns the event's ID. */
 export function acceptEvent(fold: Fold, event: NewEvent, starts: readonly Start[]): string {
-  const stored = storeEvent(fold, event);
+  const stored = storeEvent(fold, event, undefined, statusOf(fold, event, starts));
   if (fold.tables.partitions.placement !== undefined) broadcastEvent(fold, event, stored.position);
   fold.watcher?.eventAccepted?.(event);
   cancelBatchedEvents(fold, event);
@@ -89,4 +101,10 @@ export function acceptEvent(fold: Fold, event: NewEvent, starts: readonly Start[
   queueStarts(fold, { ...stored, name: event.name, key: event.key, starts: starts.toReversed() });
   wakeWaiters(fold, topicKey(event));
   return stored.id;
+}
+
+function statusOf(fold: Fold, { name }: NewEvent, starts: readonly Start[]): EventStatus {
+  if (!isEighthEdition(fold.tables.settings)) return {};
+  const recipients = starts.map(({ target }) => recipientName(target));
+  return starts.length === 0 && countMissed(fold, name) ? { recipients, isMissed: true } : { recipients };
 }

@@ -2,7 +2,7 @@
 import type { EmitMessage, EventMessage } from "../event-rows.ts";
 import { advanceCancelClock } from "../rules/cancel-clock.ts";
 import { startCancelSweep } from "../rules/cancel-on.ts";
-import { storeEvent } from "../rules/event-topics.ts";
+import { deleteEvent, storeEvent } from "../rules/event-topics.ts";
 import { wakeWaiters } from "../rules/event-waits.ts";
 import type { Fold } from "../rules/fold.ts";
 import { reportEventPressure } from "../rules/shared-events.ts";
@@ -15,6 +15,8 @@ export function applyEventMessage(fold: Fold, message: EventMessage, reservedIds
   if (message.kind === "event-pressure") events.editLog().isBusy = message.isBusy;
   else if (message.kind === "cancel-clock") advanceCancelClock(fold.tables, message.clock);
   else if (message.kind === "emit") acceptRemote(fold, message, reservedIds);
+  else if (message.kind === "delete-events")
+    for (const event of message.events) deleteEvent(fold.tables, event);
   else {
     const { event, bytes: value, position } = message;
     // The retention of an earlier event with this ID can end later here than in the coordinator.

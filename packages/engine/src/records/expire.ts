@@ -4,7 +4,7 @@ import { isSeventhEdition, KEPT_FOR_HEIR_MS } from "../limits.ts";
 import type { ExpireRecord } from "../record.ts";
 import type { Invocation } from "../rows.ts";
 import { forgetInvocation } from "../rules/completion.ts";
-import type { Fold } from "../rules/fold.ts";
+import { setExtras, type Fold } from "../rules/fold.ts";
 import { heirOf } from "../rules/identity.ts";
 import { removeJournal } from "../rules/restate-kill.ts";
 import { timeAfter } from "../rules/timers.ts";
@@ -29,12 +29,19 @@ export function expireInvocations(fold: Fold, record: ExpireRecord): Outcome {
 /**
  * Removes an invocation, or only its journal. An invocation with an idempotency key or a workflow key is never removed
  * before its retention period has passed. If an invocation's awakeables are forwarded to its restart, the invocation is kept
- * while that restart is in flight.
+ * while that restart is in flight. A failure that stays restartable only releases its key.
  */
 function expire(fold: Fold, known: Readonly<Invocation>, budget: boolean): boolean {
   if (!budget && known.nextRemovalAt > fold.at) return false;
   const hasHeir = heirOf(fold.tables, known) !== undefined;
   const row = hasHeir && known.keptUntil <= fold.at ? keptLonger(fold, known.id) : known;
+  const { restartableUntil = 0 } = row.extras ?? {};
+  if (!budget && restartableUntil > fold.at) {
+    const failure = fold.tables.invocations.edit(row.id);
+    if (!hasHeir) setExtras(failure, { isKeyReleased: true });
+    failure.nextRemovalAt = hasHeir ? Math.min(row.keptUntil, restartableUntil) : restartableUntil;
+    return false;
+  }
   const isNamed = row.idempotencyKey !== undefined || row.target.kind === "run";
   const isNeeded = (isNamed || hasHeir) && row.keptUntil > fold.at;
   if (!isNeeded && (budget || row.keptUntil <= fold.at)) {

@@ -1,5 +1,6 @@
 /** Replaces the state of an object or workflow, for operators. */
 import type { Outcome } from "../effect.ts";
+import { isEighthEdition } from "../limits.ts";
 import type { PatchStateRecord } from "../record.ts";
 import type { ObjectRow } from "../rows.ts";
 import type { Fold } from "../rules/fold.ts";
@@ -14,16 +15,18 @@ import { objectKeyOf } from "../tables/tables.ts";
 export function patchState(fold: Fold, record: PatchStateRecord): Outcome {
   const { service, key } = record;
   const kind = fold.tables.service(service)?.manifest.kind;
-  if (kind === undefined)
+  const object = fold.tables.objects.get(objectKeyOf(record));
+  // State outlives its service, and must remain erasable.
+  const hasState = isEighthEdition(fold.tables.settings) && (object?.stateVersion ?? 0) > 0;
+  if (kind === undefined && !hasState)
     return { ok: false, code: "service-not-found", message: `Service "${service}" is not registered` };
-  if (kind === "service") {
+  if (kind === "service" && !hasState) {
     return {
       ok: false,
       code: "state-not-allowed",
       message: `"${service}" is a plain service and has no state`,
     };
   }
-  const object = fold.tables.objects.get(objectKeyOf(record));
   const writer = runningWriter(fold, object);
   if (writer !== undefined) {
     return {
@@ -63,6 +66,7 @@ export function patchState(fold: Fold, record: PatchStateRecord): Outcome {
   }
   const changed = editObject(fold.tables, record);
   if (record.clearsLists === true) clearLists(fold, changed);
+  for (const name of record.removedLists ?? []) clearLists(fold, changed, name);
   changed.state = state;
   changed.stateBytes = total;
   changed.stateVersion += 1;

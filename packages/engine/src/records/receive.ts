@@ -56,6 +56,7 @@ function applyMessage(fold: Fold, from: number, message: PartitionMessage, reser
     case "emit":
     case "event":
     case "event-pressure":
+    case "delete-events":
     case "cancel-clock":
       return applyEventMessage(fold, message, reservedId);
     case "stream-write":

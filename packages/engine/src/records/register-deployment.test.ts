@@ -285,6 +285,7 @@ for (const [ability, edition] of [
   ["takesPassed", 5],
   ["needsTrace", 8],
   ["takesFailures", 8],
+  ["takesKeptCommands", 8],
 ] as const) {
   test(`the same services can be registered again without force when their SDK has gained ${ability}`, () => {
     const w = new World({ settings: { edition: edition - 1 } });

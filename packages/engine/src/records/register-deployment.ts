@@ -1,5 +1,5 @@
 /** Registers deployments, which are immutable versions of code. */
-import type { EndpointManifest, ServiceManifest } from "@holdfast/protocol";
+import { hasRenamedSubscriber, type EndpointManifest, type ServiceManifest } from "@holdfast/protocol";
 
 import type { Outcome } from "../effect.ts";
 import { isEighthEdition, isFifthEdition, isSecondEdition, isThirdEdition } from "../limits.ts";
@@ -8,7 +8,7 @@ import { IN_PROCESS_SCHEME, type DeploymentRow } from "../rows.ts";
 import { asStored, deploymentAt, nextRevisions } from "../rules/deployments.ts";
 import { invalidFailureHandler } from "../rules/failure-handlers.ts";
 import type { Fold } from "../rules/fold.ts";
-import { recordReleases } from "../rules/releases.ts";
+import { recordReleases, withoutSinceNames } from "../rules/releases.ts";
 import type { Tables } from "../tables/tables.ts";
 
 export function registerDeployment(fold: Fold, record: RegisterDeploymentRecord): Outcome {
@@ -46,10 +46,7 @@ export function registerDeployment(fold: Fold, record: RegisterDeploymentRecord)
       ? invalidFailureHandler(tables, manifest.services, known?.id)
       : undefined;
   if (invalid !== undefined) return { ok: false, code: "failure-handler-invalid", message: invalid };
-  const breaks = [
-    ...taken.flatMap((service) => breakingChanges(tables, service)),
-    ...(known === undefined ? [] : lostServices(tables, known.id, manifest)),
-  ];
+  const breaks = breakingChangesOf(tables, record);
   if (breaks.length > 0 && !record.breaking)
     return { ok: false, code: "breaking-change", message: breaks.join("; ") };
   const id = known?.id ?? record.id;
@@ -80,7 +77,7 @@ export function registerDeployment(fold: Fold, record: RegisterDeploymentRecord)
 
 function recordRegistration(
   fold: Fold,
-  { url, force, release: { label, intent } = {} }: RegisterDeploymentRecord,
+  { url, force, release: { label, intent, checksCalls } = {} }: RegisterDeploymentRecord,
   before: Readonly<DeploymentRow> | undefined,
 ): void {
   recordReleases(fold, {
@@ -88,6 +85,7 @@ function recordRegistration(
     after: deploymentAt(fold.tables, url),
     cause: intent ?? "registration",
     label,
+    checksCalls,
     // An embedded engine forces a registration at every start, whether or not its code has changed.
     isReplaced: force && intent === undefined && !url.startsWith(IN_PROCESS_SCHEME),
   });
@@ -122,14 +120,18 @@ function withoutSdk(manifest: EndpointManifest): object {
  */
 function withoutAbilities({ settings }: Tables, manifest: EndpointManifest): object {
   return {
-    ...withoutSdk(manifest),
+    ...withoutSdk(isEighthEdition(settings) ? withoutSinceNames(manifest) : manifest),
     release: undefined,
     signalsToNewest: undefined,
     tellsAwaited: undefined,
     keepsKeys: undefined,
     takesPassed: undefined,
     // An older server stored and compared the flags that it did not know.
-    ...(isEighthEdition(settings) && { needsTrace: undefined, takesFailures: undefined }),
+    ...(isEighthEdition(settings) && {
+      needsTrace: undefined,
+      takesFailures: undefined,
+      takesKeptCommands: undefined,
+    }),
   };
 }
 
@@ -146,7 +148,20 @@ function isRollBack(
   return manifest.services.some(({ name }) => tables.service(name)?.deployment !== id);
 }
 
-function breakingChanges(tables: Tables, service: ServiceManifest): string[] {
+/** Describes the changes of a registration that require `breaking`. */
+export function breakingChangesOf(
+  tables: Tables,
+  { url, manifest, release }: RegisterDeploymentRecord,
+): string[] {
+  const known = deploymentAt(tables, url);
+  const taken = manifest.services.filter(({ name }) => release?.services?.includes(name) ?? true);
+  return [
+    ...taken.flatMap((service) => breakingChanges(tables, service, manifest)),
+    ...(known === undefined ? [] : lostServices(tables, known.id, manifest)),
+  ];
+}
+
+function breakingChanges(tables: Tables, service: ServiceManifest, { services }: EndpointManifest): string[] {
   const known = tables.service(service.name);
   if (known === undefined) return [];
   if (known.manifest.kind !== service.kind) {
@@ -162,8 +177,10 @@ function breakingChanges(tables: Tables, service: ServiceManifest): string[] {
       );
     } else {
       const subject = `handler ${service.name}/${handler.name} would no longer`;
+      const former = { service: service.name, handler: handler.name };
       for (const event of handler.on ?? [])
-        if (now.on?.includes(event) !== true) changes.push(`${subject} subscribe to the event "${event}"`);
+        if (now.on?.includes(event) !== true && !hasRenamedSubscriber(services, former, event))
+          changes.push(`${subject} subscribe to the event "${event}"`);
       // Open batches and queued invocations already have an array as their input.
       if (handler.batch !== undefined && now.batch === undefined) changes.push(`${subject} accept batches`);
     }

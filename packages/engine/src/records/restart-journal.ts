@@ -51,7 +51,7 @@ export function keepsOnlyInput({ fromCommand, carryOver }: RestartRecord): boole
 
 /** Returns the entries to keep, or a rejection. The first entry is the original input, even if the record replaces it. */
 export function* keptJournal(journal: readonly JournalEntry[], record: RestartRecord): Work<Kept | Outcome> {
-  const copied = yield* copyPrefix(yield* carriedOver(journal, record), record.fromCommand);
+  const copied = yield* copyPrefix(yield* carriedOver(journal, record), record);
   return "ok" in copied || record.result === undefined ? copied : withResult(copied, record);
 }
 
@@ -91,7 +91,10 @@ function isInputNote({ type, body }: JournalEntry): boolean {
  * commands, in order. A cancellation is kept only if a kept command follows it, because the handler may have issued that
  * command in response. A cancellation after the last kept command is dropped, so that the restart is not cancelled too.
  */
-function* copyPrefix(journal: readonly JournalEntry[], lastCommand: number): Work<Kept | Outcome> {
+function* copyPrefix(
+  journal: readonly JournalEntry[],
+  { fromCommand: lastCommand, carryOver }: RestartRecord,
+): Work<Kept | Outcome> {
   const kept: JournalEntry[] = [];
   const unanswered = new Map<number, KeptWait>();
   let commandIndex = -1;
@@ -121,8 +124,9 @@ function* copyPrefix(journal: readonly JournalEntry[], lastCommand: number): Wor
     }
     const message = decodeMessage(entry.type, entry.body);
     if (message.type === MessageType.Signal) {
-      if (commandIndex < lastCommand || (commandIndex === lastCommand && message.index !== CANCEL_SIGNAL))
-        kept.push(entry);
+      const isInTime =
+        commandIndex === lastCommand || (carryOver?.keepsSignals === true && message.note === undefined);
+      if (commandIndex < lastCommand || (isInTime && message.index !== CANCEL_SIGNAL)) kept.push(entry);
       continue;
     }
     const completionId = must(completionIdOf(message), "completion id");

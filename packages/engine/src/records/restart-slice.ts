@@ -8,22 +8,24 @@
  * 3. New notifications must follow all copied entries, because a replay depends on their order. They are buffered, and the
  *    last slices append them. The slice that empties the buffer starts the first attempt.
  *
- * If the invocation is cancelled or killed, the remaining slices only discard the buffer.
+ * If the invocation ends first, the remaining slices discard the buffer, except for its signals (`restart-signals.ts`).
  */
 import { decodeMessage, MessageType, type Command, type Failure } from "@holdfast/protocol";
 
 import { assert, must } from "../assert.ts";
 import type { Outcome } from "../effect.ts";
+import { isEighthEdition } from "../limits.ts";
 import type { PlannedRestart, RestartPart, RestartSliceRecord } from "../record.ts";
 import type { Invocation } from "../rows.ts";
 import { setExtras, type Fold } from "../rules/fold.ts";
 import { restartOf } from "../rules/identity.ts";
-import { answer, appendEntry } from "../rules/journal.ts";
+import { answer, appendEntry, extendJournal } from "../rules/journal.ts";
 import { startAttempt } from "../rules/next-attempt.ts";
 import { budgetOf } from "../rules/slices.ts";
 import { objectKeyOf, type Tables } from "../tables/tables.ts";
 import { waitForCallee } from "./attempt-messages/call.ts";
 import { joinRemoteCallee } from "./attempt-messages/remote.ts";
+import { isSignal, markEndOfCopy } from "./restart-signals.ts";
 import { waitAgain } from "./restart-waits.ts";
 import { appendKept, createRestart, previewRestart, refuseRestart, restartInvocation } from "./restart.ts";
 
@@ -77,6 +79,7 @@ function isApplicable(
 ): boolean {
   const known = tables.invocations.get(record.id);
   if (known?.createdAt !== expected.createdAt || (restartOf(known) ?? "") !== expected.restart) return false;
+  if (known.extras?.outcomesVersion !== expected.outcomesVersion) return false;
   const object = known.target.kind === "plain" ? undefined : tables.objects.get(objectKeyOf(known.target));
   if (expected.stateVersion !== undefined && expected.stateVersion !== (object?.stateVersion ?? 0))
     return false;
@@ -124,8 +127,14 @@ function append(fold: Fold, { id, entries, calls, waits }: RestartPart): void {
 function drain(fold: Fold, id: string): void {
   const { tables } = fold;
   const entries = tables.restarts.drain(id, DRAINED_PER_UNIT * budgetOf(tables.settings), DRAINED_BYTES);
-  if (inFlight(tables, id) === undefined) return;
+  if ((tables.invocations.get(id)?.journalLength ?? 0) === 0) return;
   const row = tables.invocations.edit(id);
+  const signals = isEighthEdition(tables.settings) ? entries.filter(isSignal) : [];
+  if (signals.length > 0 || row.inherited?.state !== undefined) markEndOfCopy(row);
+  if (row.status === "completed") {
+    for (const entry of signals) extendJournal(row, entry);
+    return;
+  }
   for (const entry of entries) appendEntry(row, entry);
   row.modifiedAt = fold.at;
   if (tables.restarts.ids.includes(id)) return;

@@ -32,10 +32,12 @@ import { notFound } from "../rules/refusals.ts";
 import { refuseUnseeded, refuseVersion } from "../rules/restate.ts";
 import { newestSchemaStamp } from "../rules/schema-stamp.ts";
 import { pickTags } from "../rules/tags.ts";
+import { unmarkOutdatedRestart } from "../rules/unhandled-failures.ts";
 import { keepRequestedDeployment } from "../rules/unreached.ts";
 import { finish, ROW_COST, type Work } from "../rules/work.ts";
 import type { Tables } from "../tables/tables.ts";
 import { keepsOnlyInput, keptJournal, type Kept } from "./restart-journal.ts";
+import { markEndOfCopy, takeOverSignals } from "./restart-signals.ts";
 import { canWaitAgain, waitAgain } from "./restart-waits.ts";
 
 export function restartInvocation(fold: Fold, record: RestartRecord): Outcome {
@@ -84,10 +86,15 @@ export function createRestart(
   // No stored event follows the cutoff of a restart, so this never cancels it.
   watchCancelEvents(fold, row, known.extras?.cancelKey?.key ?? known.extras?.queueing?.group);
   fold.watcher?.created(row);
+  unmarkOutdatedRestart(fold, known);
   if (row.target.kind === "run") editObject(fold.tables, row.target).runId = row.id;
-  if (isPartial)
-    setExtras(row, { partial: (record.input ?? record.result) === undefined ? "copy" : "edited" });
+  const isEdited = (record.input ?? record.result) !== undefined;
+  if (isPartial) setExtras(row, { partial: isEdited ? "edited" : "copy" });
   appendKept(fold, row, entries);
+  if (row.inherited?.state !== undefined) {
+    if (isEdited) setExtras(row, { isEdited });
+    if (!isPartial) markEndOfCopy(row);
+  }
   if (record.deployment !== undefined) {
     pin(fold, row, record.deployment);
     keepRequestedDeployment(fold, row);
@@ -96,6 +103,7 @@ export function createRestart(
   for (const command of kept.unanswered.values()) waitAgain(fold, row, command);
   // Restarting a cancelled delayed send keeps its original start time.
   begin(fold, row, known.attempt === 0 && isFifthEdition(fold.tables.settings) ? known.scheduledAt : 0);
+  takeOverSignals(fold, known, row);
   if (isThirdEdition(fold.tables.settings)) {
     const old = fold.tables.invocations.edit(known.id);
     addEvent(old, newEvent(fold, old, "restarted", record.newId, `Restarted as ${record.newId}`));
@@ -178,7 +186,7 @@ export function refuseRestart(
     return {
       ok: false,
       code: "restart-unsupported",
-      message: `${known.id} was stopped before its journal was fully copied: restart ${known.source.id} instead`,
+      message: abortedMessage(tables, known),
     };
   }
   const replaced = known.target.kind === "run" ? refuseReplacedRun(tables, known) : undefined;
@@ -204,6 +212,16 @@ export function refuseRestart(
     };
   }
   return refuseCode(tables, known, record);
+}
+
+function abortedMessage({ invocations }: Tables, { id, source, extras }: Readonly<Invocation>): string {
+  const why =
+    extras?.isOutdated === true
+      ? "did not run, because its state had changed"
+      : "was stopped before its journal was fully copied";
+  if (invocations.get(source.id) === undefined)
+    return `${id} ${why}, and its original ${source.id} is no longer retained`;
+  return `${id} ${why}: restart ${source.id} instead${extras?.partial === "edited" ? ", with the same edit" : ""}`;
 }
 
 /** Rejects a restart that its SDK or deployment cannot run. */

@@ -13,6 +13,7 @@ import { isSixthEdition, SCHEDULE_RUNS_MAX } from "../limits.ts";
 import { placedId } from "../placement.ts";
 import type { Target } from "../rows.ts";
 import { placeOfCall } from "../rules/call-placement.ts";
+import { hasReleasedKey } from "../rules/failure-retention.ts";
 import type { Fold } from "../rules/fold.ts";
 import { refuseFullOutbox, sendMessage } from "../rules/partition-outbox.ts";
 import { runOf } from "../rules/promises.ts";
@@ -251,7 +252,8 @@ function start(fold: Fold, row: ScheduleRow, due: ScheduleRun): void {
 /** Returns the ID of the workflow run that prevents a new one, if any. */
 export function earlierRunOf(tables: Tables, target: Target): string | undefined {
   const run = target.kind === "run" ? runOf(tables, target) : undefined;
-  return run !== undefined && (run.status !== "completed" || hasBegun(tables, run)) ? run.id : undefined;
+  if (run === undefined || hasReleasedKey(tables, run)) return undefined;
+  return run.status !== "completed" || hasBegun(tables, run) ? run.id : undefined;
 }
 
 /** Returns the key for a run. A workflow runs once per key, so each occurrence gets its own key. */

@@ -22,8 +22,10 @@ import { continueDrain, continueSweep } from "../rules/limit-sweeps.ts";
 import { startWaiting } from "../rules/limit-turns.ts";
 import { removeList } from "../rules/lists.ts";
 import { startAttempt } from "../rules/next-attempt.ts";
+import { failOutdated } from "../rules/outdated-failure.ts";
 import { runTasks } from "../rules/run-tasks.ts";
 import { isSlice } from "../rules/slices.ts";
+import { checkOutdated } from "../rules/state-validation.ts";
 import { expireStream } from "../rules/streams.ts";
 import { forgetUnclaimed } from "../rules/unclaimed-promises.ts";
 import { timerDue } from "../tables/tables.ts";
@@ -93,7 +95,8 @@ function fireTimer(fold: Fold, key: string, timer: TimerRow): void {
         `retry timer of ${row.id}, which is ${row.status}`,
       );
       row.timer = "";
-      startAttempt(fold, row);
+      if (checkOutdated(fold, row)) failOutdated(fold, row);
+      else startAttempt(fold, row);
       return;
     }
     case "promises":

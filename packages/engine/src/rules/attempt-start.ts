@@ -1,5 +1,5 @@
 /** Starts attempts. */
-import { flowOf, MessageType, type StartMessage } from "@holdfast/protocol";
+import { flowOf, isStrictJournal, MessageType, type StartMessage } from "@holdfast/protocol";
 
 import { randomSeedOf } from "../hash.ts";
 import { isEighthEdition } from "../limits.ts";
@@ -9,6 +9,8 @@ import { noteStart } from "./breaker.ts";
 import { setDeadline } from "./deadlines.ts";
 import { enterStatus, type Fold } from "./fold.ts";
 import { addIdentity } from "./identity.ts";
+import { visibleState } from "./inherited-state.ts";
+import { addInterruptions } from "./interruptions.ts";
 import { tellOfPassed } from "./passed-entries.ts";
 import { postponeForStop } from "./pending-stops.ts";
 import { restateVersionOf } from "./restate.ts";
@@ -36,7 +38,7 @@ export function runAttempt(fold: Fold, row: Invocation): void {
     id: row.id,
     attempt: row.attempt,
     deployment: row.deployment,
-    start: tellTags(fold.tables, addIdentity(startMessage(fold, row), row), row),
+    start: tellTags(fold.tables, addIdentity(addInterruptions(startMessage(fold, row), row), row), row),
   });
 }
 
@@ -68,6 +70,7 @@ export function trialStart(
     ...start,
     ...schemasForOtherCode(tables, journal[0]?.cause ?? ""),
     ...(row.status === "suspended" && awaiting !== undefined ? { awaitedBefore: awaiting } : {}),
+    ...(isStrictJournal(journal) && { isStrict: true }),
     isTrial: true,
     attempt: row.attempt + 1,
     state: [],
@@ -85,13 +88,14 @@ function startMessage(fold: Pick<Fold, "tables" | "at">, row: Readonly<Invocatio
     if (nextTryAt > fold.at) stepDelays.push([completionId, nextTryAt - fold.at]);
   }
   const keyed = row.target.kind !== "plain";
-  const object = keyed && !settings.lazyState ? tables.objects.get(objectKeyOf(row.target)) : undefined;
+  const isEager = keyed && !settings.lazyState;
+  const state = isEager ? visibleState(row, tables.objects.get(objectKeyOf(row.target))?.state) : undefined;
   return {
     type: MessageType.Start,
     invocationId: row.id,
     knownEntries: row.journalLength,
-    state: object === undefined ? [] : [...object.state],
-    partialState: !keyed || settings.lazyState,
+    state: state === undefined ? [] : [...state],
+    partialState: !isEager,
     key: row.target.key,
     retryCount: row.failuresSinceCommand,
     sinceLastEntryMs: Math.max(0, fold.at - row.lastEntryAt),

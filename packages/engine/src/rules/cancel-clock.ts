@@ -1,4 +1,10 @@
-/** Maintains a partition's `CancelClock`. A changed clock precedes the next message on each link, so no consequence of an event overtakes it. */
+/**
+ * Maintains a partition's `CancelClock`. A changed clock precedes the next message on each link, so no consequence of an event
+ * overtakes it.
+ *
+ * Stored clocks stay valid when the number of partitions grows. Growth delivers all events first, an old partition keeps its
+ * number and its sequence, and no clock has an entry for a new partition.
+ */
 import type { CancelClock } from "../cancel-key.ts";
 import type { EventRow } from "../event-rows.ts";
 import { COORDINATOR } from "../placement.ts";

@@ -1,10 +1,14 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
+import { Tables } from "../tables/tables.ts";
 import { emitKeyed, KEYED_SERVICES, sendKeyed } from "../testing/business-keys.ts";
 import { rowsUnder } from "../testing/dump.ts";
+import { growInMemory } from "../testing/grow-in-memory.ts";
+import { MemoryRows } from "../testing/memory-rows.ts";
 import { Partitions } from "../testing/partitions.ts";
 import { World } from "../testing/world.ts";
+import { clockCovers } from "./cancel-clock.ts";
 
 function stateOf({ status, attempt, cancelledInAttempt }): string {
   if (status === "completed" && attempt === 0) return "never ran";
@@ -157,6 +161,39 @@ for (const path of [
     assert.deepEqual(states(), ["cancelled", "cancelled", "cancelled"]);
     all.recover();
   });
+
+it("keeps the order of events and calls when the number of partitions grows", () => {
+  const logs = new Map();
+  const applied = (record, _, tables) => void logs.set(tables, [...(logs.get(tables) ?? []), record]);
+  const all = new Partitions(2, KEYED_SERVICES, { watcher: { applied } });
+  const from = sendKeyed(all.at(1), "sync/other");
+  const earlier = sendKeyed(all.at(1), "sync/page", { from, group: "a" });
+  emitKeyed(all.at(1), "stop", "a", { from });
+  const later = sendKeyed(all.at(1), "sync/page", { from, group: "a" });
+  const stores = Array.from({ length: 4 }, () => new MemoryRows());
+  const old = all.worlds.map(({ tables }) => ({ rows: new MemoryRows(), records: logs.get(tables) }));
+  growInMemory(all.layout, old, stores);
+
+  const grown = stores.map((rows) => new Tables(rows));
+  const rows = [earlier, later].flatMap((id) =>
+    grown.flatMap(({ invocations }) => invocations.get(id) ?? []),
+  );
+  assert.deepEqual(
+    rows.map(({ cancelledInAttempt }) => cancelledInAttempt),
+    [1, 0],
+  );
+  const clocks = [
+    rows[1].extras.cancelKey.events[0].clock,
+    ...grown.map(({ events }) => events.log.cancelClock),
+  ];
+  for (const partition of [1, 2, 3]) {
+    const next = {
+      position: grown[0].events.log.position + 1,
+      origin: [partition, grown[partition].meta.nextTimerSeq],
+    };
+    assert.ok(!clocks.some((clock) => clockCovers(clock, next)), `the next event of partition ${partition}`);
+  }
+});
 
 it("applies neither cancelOn nor replacement on acceptance in the seventh edition", () => {
   const { w, states } = prepare({ edition: 7 });

@@ -2,7 +2,7 @@
 import type { Result } from "@holdfast/protocol";
 
 import { assert } from "../assert.ts";
-import { isThirdEdition } from "../limits.ts";
+import { isEighthEdition, isThirdEdition } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
 import { leaveCancelLists } from "../tables/cancel-lists.ts";
 import { objectKeyOf } from "../tables/tables.ts";
@@ -13,6 +13,7 @@ import { deliverToAll } from "./deliveries.ts";
 import { clearEnding } from "./ending-state.ts";
 import { removeEventWaiter } from "./event-waits.ts";
 import { startFailureHandler } from "./failure-handlers.ts";
+import { journalRetentionOf } from "./failure-retention.ts";
 import { enterStatus, setExtras, type Fold } from "./fold.ts";
 import { isAbortedRestart } from "./identity.ts";
 import { expectLateReplies } from "./late-replies.ts";
@@ -30,6 +31,7 @@ import { endStreams } from "./streams.ts";
 import { deferTasks, isDelivery } from "./tasks.ts";
 import { clearExpiry, clearTimer, timeAfter } from "./timers.ts";
 import { forgetWorkflow } from "./unclaimed-promises.ts";
+import { markUnhandledFailure } from "./unhandled-failures.ts";
 import { currentWaiters, leaveWaiters, removeWaitersOf, takeWaiters } from "./waiters.ts";
 
 const NO_BYTES = new Uint8Array(0);
@@ -66,6 +68,7 @@ export function recordOutcome(fold: Fold, row: Invocation, outcome: Result): voi
   if (row.extras?.cancelKey !== undefined) leaveCancelLists(fold.tables.events, row);
   row.result = result;
   row.completedAt = fold.at;
+  markUnhandledFailure(fold, row, deliveries.some(isCall));
   enterStatus(fold, row, "completed");
   countCompletion(fold, row);
   row.modifiedAt = fold.at;
@@ -81,6 +84,10 @@ export function recordOutcome(fold: Fold, row: Invocation, outcome: Result): voi
   deliverToAll(fold, deliveries, result);
   if (row.source.kind === "schedule") endScheduledRun(fold, row);
   retain(fold, row);
+}
+
+function isCall({ kind }: Task): boolean {
+  return kind === "call";
 }
 
 /**
@@ -157,23 +164,40 @@ function leavePromises(
 /** Sets how long the journal and the outcome are retained. */
 function retain(fold: Fold, row: Invocation): void {
   const settings = fold.tables.handlerSettings(row.deployment, row.target.service, row.target.handler);
-  const journalMs = settings.journalRetentionMs;
-  const keptMs =
+  const journalMs = journalRetentionOf(fold.tables, row, settings);
+  const keyRetention =
     row.target.kind === "run"
-      ? settings.workflowRetentionMs
+      ? "workflowRetentionMs"
       : row.idempotencyKey !== undefined
-        ? settings.idempotencyRetentionMs
-        : journalMs;
-  if (keptMs === 0) {
+        ? "idempotencyRetentionMs"
+        : undefined;
+  const keptMs = keyRetention === undefined ? journalMs : settings[keyRetention];
+  if (keptMs === 0 && !mayBeAwaitedByRestart(fold, row)) {
     forgetInvocation(fold, row);
     return;
   }
   row.keptUntil = timeAfter(fold, keptMs);
   row.nextRemovalAt = Math.min(row.keptUntil, timeAfter(fold, Math.min(keptMs, journalMs)));
+  const isExtended = journalMs > settings.journalRetentionMs;
+  if (isExtended && keyRetention !== undefined && settings.defaultRetentions.includes(keyRetention))
+    setExtras(row, { restartableUntil: timeAfter(fold, journalMs) });
   if (journalMs === 0) {
     removeJournal(fold, row.id);
     row.nextRemovalAt = row.keptUntil;
   }
+}
+
+/**
+ * A restart that is still copying its journal may have yet to attach to this callee. Retention removes the callee after the last
+ * slice. A key must be free at once, so an invocation that has one is not kept.
+ */
+function mayBeAwaitedByRestart({ tables }: Fold, { source, target, idempotencyKey }: Invocation): boolean {
+  if (tables.restarts.ids.length === 0 || !isEighthEdition(tables.settings)) return false;
+  return (
+    (source.kind === "invocation" || source.kind === "restart") &&
+    target.kind !== "run" &&
+    idempotencyKey === undefined
+  );
 }
 
 /**

@@ -2,13 +2,12 @@
  * Keeps declared schedules in sync with the code that serves new calls. The schedules are updated in the same record that
  * changes the code.
  */
-import { declaredScheduleName, type ScheduleSettings } from "@holdfast/protocol";
+import { activeSchedules } from "@holdfast/protocol";
 
 import { isFifthEdition, isSixthEdition } from "../limits.ts";
 import type { ScheduleRow } from "../schedule-rows.ts";
-import { byCodeUnit } from "../tables/key-order.ts";
-import type { Tables } from "../tables/tables.ts";
 import type { Fold } from "./fold.ts";
+import { renameSchedules } from "./renamed-schedules.ts";
 import { beginAbsence, endAbsence } from "./schedule-profile.ts";
 import {
   armSchedule,
@@ -30,9 +29,10 @@ export function followDeclaredSchedules(fold: Fold): void {
   // Servers before the fifth edition stored the manifests of newer SDKs but ignored their schedules, so a replay must ignore
   // them too.
   if (!isFifthEdition(settings) || !fold.tables.partitions.isCoordinator) return;
-  const wanted = declaredIn(fold.tables);
-  // Sort for determinism. The order of `tables.services` depends on whether the tables were loaded from a checkpoint.
-  for (const [name, declared] of [...wanted].sort(([a], [b]) => byCodeUnit(a, b))) {
+  const active = activeSchedules(Array.from(fold.tables.services.values(), ({ manifest }) => manifest));
+  const wanted = new Set(active.map(({ name }) => name));
+  renameSchedules(fold, active);
+  for (const { name, settings: declared } of active) {
     const known = schedules.get(name);
     if (known === undefined) insertSchedule(fold, name, { declared, set: {} });
     else if (
@@ -64,13 +64,4 @@ function undeclare(fold: Fold, row: ScheduleRow): void {
     delete row.next;
   }
   armSchedule(fold, row);
-}
-
-function declaredIn(tables: Tables): ReadonlyMap<string, ScheduleSettings> {
-  const declared = new Map<string, ScheduleSettings>();
-  for (const [service, { handlers }] of tables.services)
-    for (const [handler, { schedules = [] }] of handlers)
-      for (const { name, ...fields } of schedules)
-        declared.set(declaredScheduleName(service, handler, name), { ...fields, service, handler });
-  return declared;
 }

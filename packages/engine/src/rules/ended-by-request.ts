@@ -1,5 +1,5 @@
 /** Distinguishes cancellations, kills and displaced calls from failures. */
-import { cancelReasonOf, type Failure } from "@holdfast/protocol";
+import { cancelReasonOf, type CancelReason, type Failure } from "@holdfast/protocol";
 
 import type { Invocation } from "../rows.ts";
 
@@ -15,8 +15,19 @@ const DISPLACED: ReadonlySet<string> = new Set(["superseded", "dropped"]);
  */
 const PROTOCOL_MESSAGE = /^(?:cancell?ed|killed)$|^Superseded by |^Dropped: /i;
 
+type Ended = Readonly<Pick<Invocation, "result" | "cancelledInAttempt" | "extras">>;
+
+/** Returns true if the invocation failed, and did not end by request or because it lost a race. */
+export function hasFailedPermanently(row: Ended): boolean {
+  return row.result?.kind === "failure" && !endedByRequest(row) && endingReasonOf(row) !== "race";
+}
+
+export function endingReasonOf({ result, extras }: Ended): CancelReason | undefined {
+  return result?.kind === "failure" ? (cancelReasonOf(result.failure) ?? extras?.cancelReason) : undefined;
+}
+
 /** Returns true if the invocation or its callee was cancelled, killed, or displaced by a debounce or a singleton. */
-export function endedByRequest(row: Readonly<Invocation>): boolean {
+export function endedByRequest(row: Ended): boolean {
   const { result, cancelledInAttempt } = row;
   if (result?.kind !== "failure" || hasTimedOut(row)) return false;
   const { code, message } = result.failure;
@@ -37,8 +48,7 @@ export function wasDisplaced({ metadata = [] }: Failure): boolean {
 }
 
 /** Returns true if the invocation failed because of its own deadline or that of a callee. */
-export function hasTimedOut({ result, extras }: Readonly<Invocation>): boolean {
-  if (result?.kind !== "failure") return false;
-  const reason = cancelReasonOf(result.failure) ?? extras?.cancelReason;
+export function hasTimedOut(row: Ended): boolean {
+  const reason = endingReasonOf(row);
   return reason === "timeout" || reason === "callee-timeout";
 }

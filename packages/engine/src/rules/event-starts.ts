@@ -79,17 +79,29 @@ function cancelKeyOfStart(
 /** Removes the events that a `cancelOn` event cancels from the batches that have not started. */
 export function cancelBatchedEvents(fold: Fold, { name, key, scope }: TopicName): void {
   if (key === "") return;
-  const { batches } = fold.tables.events;
   for (const handler of handlersCancelledBy(fold.tables, name) ?? []) {
     const rowKey = batchKey({ ...handler, key: handler.kind === "plain" ? "" : key, scope: scope ?? "" });
-    if (batches.get(rowKey)?.events.some((event) => event.key === key) !== true) continue;
-    const batch = batches.edit(rowKey);
-    batch.events = batch.events.filter((event) => event.key !== key);
-    batch.bytes = batch.events.reduce((sum, event) => sum + sizeOf(event), 0);
-    if (batch.events.length > 0) continue;
-    clearTimer(fold, batch.timer);
-    batches.delete(rowKey);
+    removeFromBatch(fold, rowKey, (event) => event.key === key);
   }
+}
+
+/** Removes events from an open batch, if it exists, and returns their number. */
+export function removeFromBatch(
+  fold: Fold,
+  key: string,
+  isRemoved: (event: BatchedEvent) => boolean,
+): number {
+  const { batches } = fold.tables.events;
+  const removed = batches.get(key)?.events.filter(isRemoved).length ?? 0;
+  if (removed === 0) return 0;
+  const batch = batches.edit(key);
+  batch.events = batch.events.filter((event) => !isRemoved(event));
+  batch.bytes = batch.events.reduce((sum, event) => sum + sizeOf(event), 0);
+  if (batch.events.length === 0) {
+    clearTimer(fold, batch.timer);
+    batches.delete(key);
+  }
+  return removed;
 }
 
 function sizeOf({ value, key, id }: BatchedEvent): number {
@@ -142,16 +154,11 @@ function startHandler(
   cancelKey: CancelKey | undefined,
 ): void {
   const last = must(events.at(-1), "event to deliver");
-  const described = events.map(({ name, key, id: eventId, value }): EventHeader =>
-    isBatch ? [name, key, eventId, value.length] : [name, key, eventId],
-  );
-  const value = isBatch ? joinBatch(events.map((event) => event.value)) : last.value;
-  spendOnCopy(fold, value);
-  const headers = [[EVENTS_HEADER, JSON.stringify(described)] as const];
+  const input = eventInput(events, isBatch, (value) => spendOnCopy(fold, value));
   const submission: Submission = {
     id,
     target,
-    input: encodeMessage({ type: MessageType.Input, headers, value }),
+    input,
     inputHash: 0,
     idempotencyKey: undefined,
     startAt: 0,
@@ -159,4 +166,22 @@ function startHandler(
     extras: { eventsAfter: last.position, ...(cancelKey && { cancelKey }) },
   };
   if (!forwardSubmission(fold, submission)) submit(fold, submission);
+}
+
+/** Encodes the input of the invocation that the events start. `onValue` receives the payload that is copied into it. */
+export function eventInput(
+  events: readonly BatchedEvent[],
+  isBatch: boolean,
+  onValue?: (value: Uint8Array) => void,
+): Uint8Array {
+  const described = events.map(({ name, key, id, value }): EventHeader =>
+    isBatch ? [name, key, id, value.length] : [name, key, id],
+  );
+  const value = isBatch ? joinBatch(events.map((event) => event.value)) : must(events.at(-1), "event").value;
+  onValue?.(value);
+  return encodeMessage({
+    type: MessageType.Input,
+    headers: [[EVENTS_HEADER, JSON.stringify(described)]],
+    value,
+  });
 }

@@ -1,14 +1,29 @@
 /** Stores events in their topics, and removes them when their retention ends. */
 import { must } from "../assert.ts";
-import type { EventRow, NewEvent, TopicRow } from "../event-rows.ts";
+import type {
+  EventPointer,
+  EventRow,
+  EventStatus,
+  NewEvent,
+  RetainedEventRow,
+  TopicRow,
+} from "../event-rows.ts";
 import { defaultFoldSettings, isEighthEdition } from "../limits.ts";
 import { COORDINATOR } from "../placement.ts";
 import { cancelListOf } from "../tables/cancel-lists.ts";
-import { eventIdKey, eventKey, POSITIONS_PER_MS, splitTopicKey, topicKey } from "../tables/event-tables.ts";
+import {
+  eventIdKey,
+  eventKey,
+  EXPIRED_EVENTS,
+  POSITIONS_PER_MS,
+  splitTopicKey,
+  topicKey,
+} from "../tables/event-tables.ts";
 import type { Subscriber } from "../tables/subscribers.ts";
 import type { Tables } from "../tables/tables.ts";
 import { advanceCancelClock } from "./cancel-clock.ts";
 import type { Fold } from "./fold.ts";
+import { uncountMissed } from "./lost-subscriptions.ts";
 import { setTimer, timeAfter } from "./timers.ts";
 
 /** How long the removal of an event is postponed while its topic has undelivered waiters, in milliseconds. */
@@ -35,7 +50,7 @@ export function dropEmptyTopic(tables: Tables, key: string, topic: TopicRow): vo
 }
 
 /** `given` is the position that the coordinator has assigned, if this is another partition. */
-export function storeEvent(fold: Fold, event: NewEvent, given?: number): EventRow {
+export function storeEvent(fold: Fold, event: NewEvent, given?: number, status: EventStatus = {}): EventRow {
   const { tables } = fold;
   const log = tables.events.editLog();
   const position = given ?? Math.max(log.position + 1, fold.at * POSITIONS_PER_MS);
@@ -50,7 +65,7 @@ export function storeEvent(fold: Fold, event: NewEvent, given?: number): EventRo
   const row = { position, id: event.id ?? `evt_${position.toString(36)}`, value: event.value };
   tables.events.events.insert(
     eventKey(topic, topic.next),
-    event.origin === undefined ? row : { ...row, origin: event.origin },
+    { ...row, ...(event.origin && { origin: event.origin }), ...status },
     true,
   );
   topic.next += 1;
@@ -64,9 +79,33 @@ export function startEventRetention(fold: Fold, topic: string, minMs = 0): void 
   expireAfter(fold, topic, Math.max(minMs, eventRetentionMs));
 }
 
-export function eventAt(tables: Tables, topic: Readonly<TopicRow>, offset: number): Readonly<EventRow> {
+export function eventAt(
+  tables: Tables,
+  topic: Readonly<TopicRow>,
+  offset: number,
+): Readonly<RetainedEventRow> {
   const key = eventKey(topic, offset);
   return must(tables.events.events.get(key), key);
+}
+
+/** Returns the offset of the first event whose position is greater than `after`, or `next`. Skips the deleted prefix. */
+export function offsetAfter(tables: Tables, topic: Readonly<TopicRow>, after: number): number {
+  let [low, high] = [Math.max(topic.first, topic.deletedBefore ?? 0), topic.next - 1];
+  if (high < low || eventAt(tables, topic, high).position <= after) return topic.next;
+  if (eventAt(tables, topic, low).position > after) return low;
+  while (low < high) {
+    const middle = Math.floor((low + high) / 2);
+    if (eventAt(tables, topic, middle).position > after) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}
+
+/** Skips deleted events. Beyond the deleted prefix, an operator has deleted each of them by its ID, so they are few. */
+function skipDeleted(tables: Tables, topic: Readonly<TopicRow>, from: number): number {
+  let offset = from;
+  while (offset < topic.next && eventAt(tables, topic, offset).isDeleted === true) offset += 1;
+  return offset;
 }
 
 /** Returns the oldest retained event of a topic whose position is greater than `after`. */
@@ -75,14 +114,30 @@ export function eventAfter(
   topic: Readonly<TopicRow>,
   after: number,
 ): Readonly<EventRow> | undefined {
-  let [low, high] = [topic.first, topic.next - 1];
-  if (high < low || eventAt(tables, topic, high).position <= after) return undefined;
-  while (low < high) {
-    const middle = Math.floor((low + high) / 2);
-    if (eventAt(tables, topic, middle).position > after) high = middle;
-    else low = middle + 1;
-  }
-  return eventAt(tables, topic, low);
+  const offset = skipDeleted(tables, topic, offsetAfter(tables, topic, after));
+  return offset < topic.next ? eventAt(tables, topic, offset) : undefined;
+}
+
+/** Returns an event for modification, unless it was deleted or has expired. */
+export function editEvent(tables: Tables, [key, position]: EventPointer): RetainedEventRow | undefined {
+  const topic = tables.events.topics.get(key);
+  if (topic === undefined) return undefined;
+  const rowKey = eventKey(topic, offsetAfter(tables, topic, position - 1));
+  const event = tables.events.events.get(rowKey);
+  return event?.position === position && event.isDeleted !== true
+    ? tables.events.events.edit(rowKey)
+    : undefined;
+}
+
+/** Erases the payload of an event. The row stays until its timer removes it. Returns false if there is no such event. */
+export function deleteEvent(tables: Tables, pointer: EventPointer): boolean {
+  const event = editEvent(tables, pointer);
+  if (event === undefined) return false;
+  uncountMissed(tables, splitTopicKey(pointer[0]).name, event);
+  Object.assign(event, { value: new Uint8Array(0), isDeleted: true });
+  const topic = tables.events.topics.edit(pointer[0]);
+  topic.deletedBefore = skipDeleted(tables, topic, Math.max(topic.first, topic.deletedBefore ?? 0));
+  return true;
 }
 
 /** Runs an event's timer. A topic has one timer for each of its events, and each timer removes the oldest event. */
@@ -91,12 +146,23 @@ export function expireEvent(fold: Fold, key: string): void {
   const topic = tables.events.topics.edit(key);
   if (topic.isDelivering || cancelListOf(tables.events, key)?.sweep !== undefined)
     return expireAfter(fold, key, POSTPONED_MS);
-  const { id, position } = eventAt(tables, topic, topic.first);
-  const idKey = eventIdKey(splitTopicKey(key), id);
+  const event = eventAt(tables, topic, topic.first);
+  const { id, position } = event;
+  const name = splitTopicKey(key);
+  uncountMissed(tables, name.name, { ...event }, true);
+  if (event.isDeleted !== true && isEighthEdition(tables.settings)) markExpired(fold, key, position);
+  const idKey = eventIdKey(name, id);
   if (tables.events.ids.get(idKey) === position) tables.events.ids.delete(idKey);
   tables.events.events.delete(eventKey(topic, topic.first));
   topic.first += 1;
   dropEmptyTopic(tables, key, topic);
+}
+
+function markExpired({ tables, at }: Fold, topic: string, position: number): void {
+  const { expired } = tables.events;
+  const [key, row] = [EXPIRED_EVENTS + topic, { position, expiredAt: at }];
+  if (expired.get(key) === undefined) expired.insert(key, row, true);
+  else Object.assign(expired.edit(key), row);
 }
 
 function expireAfter(fold: Fold, topic: string, ms: number): void {

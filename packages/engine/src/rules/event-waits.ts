@@ -4,21 +4,48 @@
  * Invariant: a waiter is registered only if its topic has no event for it, and it stores the offset of the next event. Its
  * delivery removes the waiter and completes the operation in the same record, so each waiter receives exactly that event.
  */
-import { encodeReceivedEvent, MessageType, type RequestEventCommand } from "@holdfast/protocol";
+import {
+  encodeReceivedEvent,
+  expiredEventFailure,
+  MessageType,
+  type RequestEventCommand,
+} from "@holdfast/protocol";
 
 import type { EventRow, EventWaiterRow, TopicName } from "../event-rows.ts";
 import { SKIPS_PER_UNIT } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
-import { POSITIONS_PER_MS, topicKey, waiterKey } from "../tables/event-tables.ts";
+import { EXPIRED_EVENTS, POSITIONS_PER_MS, topicKey, waiterKey } from "../tables/event-tables.ts";
 import type { Tables } from "../tables/tables.ts";
 import { dropEmptyTopic, editTopic, eventAfter, eventAt } from "./event-topics.ts";
 import type { Fold } from "./fold.ts";
 import { answer } from "./journal.ts";
 import { continueLater, spend, spendOnCopy } from "./slices.ts";
 
+/** The fields of an invocation that determine which events its waits can receive. */
+export type EventReader = Pick<Readonly<Invocation>, "extras" | "createdAt">;
+
+type Cursor = Pick<RequestEventCommand, "after" | "lookBackMs">;
+
 /** Returns the position after which the events of an invocation's lifetime begin. */
-export function startPosition({ extras, createdAt }: Readonly<Invocation>): number {
+export function startPosition({ extras, createdAt }: EventReader): number {
   return extras?.eventsAfter ?? createdAt * POSITIONS_PER_MS - 1;
+}
+
+/** Returns the position after which a request looks for an event. */
+function positionOf(tables: Tables, row: EventReader, { after, lookBackMs }: Cursor): number {
+  const since = startPosition(row) - lookBackMs * POSITIONS_PER_MS;
+  return after || Math.min(since, row.extras?.eventsSeen ?? tables.events.log.sharedAfter ?? since);
+}
+
+/** Returns the retained event that would complete a request, if there is one. */
+export function retainedEvent(
+  tables: Tables,
+  row: EventReader,
+  name: TopicName,
+  request: Cursor,
+): Readonly<EventRow> | undefined {
+  const known = tables.events.topics.get(topicKey(name));
+  return known && eventAfter(tables, known, positionOf(tables, row, request));
 }
 
 /** Completes a request with the next event, either immediately or when that event arrives. */
@@ -31,9 +58,17 @@ export function requestEvent(
   const { tables } = fold;
   const { completionId } = request;
   const key = topicKey(name);
-  const since = request.after || startPosition(row) - request.lookBackMs * POSITIONS_PER_MS;
-  const after =
-    request.after || Math.min(since, row.extras?.eventsSeen ?? tables.events.log.sharedAfter ?? since);
+  const expired =
+    request.reportsExpiry === true ? tables.events.expired.get(EXPIRED_EVENTS + key) : undefined;
+  // An expired event from before the invocation is ignored, because its marker may or may not have been removed.
+  if (expired === undefined || expired.position <= Math.max(request.after, startPosition(row)))
+    return waitAfter(fold, row, key, completionId, positionOf(tables, row, request));
+  const failure = expiredEventFailure(name.name, expired.position);
+  answer(fold, row, MessageType.RequestEventCompletion, completionId, { kind: "failure", failure });
+}
+
+function waitAfter(fold: Fold, row: Invocation, key: string, completionId: number, after: number): void {
+  const { tables } = fold;
   const known = tables.events.topics.get(key);
   const event = known === undefined ? undefined : eventAfter(tables, known, after);
   if (event !== undefined) return complete(fold, row, completionId, event);
@@ -99,7 +134,8 @@ function deliver(fold: Fold, key: string, { topic, id, completionId, offset }: E
   if (tables.invocations.get(id)?.open.get(completionId)?.timer !== key) return;
   const row = tables.invocations.edit(id);
   row.open.delete(completionId);
-  complete(fold, row, completionId, event);
+  if (event.isDeleted === true) waitAfter(fold, row, topic, completionId, event.position);
+  else complete(fold, row, completionId, event);
 }
 
 function complete(fold: Fold, row: Invocation, completionId: number, event: EventRow): void {

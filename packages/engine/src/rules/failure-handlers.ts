@@ -35,6 +35,8 @@ export function startFailureHandler(fold: Fold, row: Invocation, failure: Failur
   const { service, handler, key } = row.target;
   const { manifest } = tables.handlerSettings(row.deployment, service, handler);
   if (manifest?.onFailure === undefined || (row.attempt === 0 && wasDisplaced(failure))) return;
+  // The original invocation has already reported this failure.
+  if (row.extras?.isOutdated === true) return;
   const input = inputOf(tables, row);
   if (hasFailureHeader(input)) return;
   spendOnCopy(fold, input.value);

@@ -10,6 +10,7 @@
 import {
   ALL_STEPS,
   FIRST_AWAKEABLE_SIGNAL,
+  formatAwakeableId,
   type CallCommand,
   type KeptKeys,
   type OneWayCallCommand,
@@ -20,6 +21,7 @@ import { hashBytes, hashText } from "../hash.ts";
 import { isFifthEdition } from "../limits.ts";
 import type { InheritedCall, Invocation, Target } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
+import { keptCommandsOf } from "./inherited-state.ts";
 import { cachedDigest } from "./input-digest.ts";
 
 const SUFFIX_MARK = ".";
@@ -62,6 +64,8 @@ export function keptKeysOf({ id, seedId, inherited }: Readonly<Invocation>): Kep
 export function addIdentity(start: StartMessage, row: Readonly<Invocation>): StartMessage {
   const keptKeys = keptKeysOf(row);
   if (keptKeys !== undefined) start.keptKeys = keptKeys;
+  const kept = row.inherited && keptCommandsOf(row.inherited);
+  if (kept !== undefined && kept.length > 0) start.kept = kept;
   if (row.seedId.includes(SUFFIX_MARK))
     start.firstAwakeable = FIRST_AWAKEABLE_SIGNAL + (hashText(row.seedId) % AWAKEABLE_PLACES);
   return start;
@@ -70,23 +74,61 @@ export function addIdentity(start: StartMessage, row: Readonly<Invocation>): Sta
 export function fingerprintOf(
   command: CallCommand | OneWayCallCommand,
 ): Pick<InheritedCall, "target" | "input"> {
-  const { type, scope = "", service, key, handler, parameter } = command;
+  const { type, scope = "", service, key, handler, parameter, idempotencyKey } = command;
+  const address = [type, scope, service, key, handler];
   return {
-    target: hashText(JSON.stringify([type, scope, service, key, handler])),
+    target: hashText(JSON.stringify(idempotencyKey === undefined ? address : [...address, idempotencyKey])),
     input: cachedDigest(parameter)?.bytesHash ?? hashBytes(parameter),
   };
 }
 
+/** The number of characters that the index occupies at the end of an awakeable id. */
+const AWAKEABLE_INDEX_LENGTH = 6;
+
+/** Returns the strings that differ in a restart: the invocation's id, and the common prefix of its awakeable ids. */
+export function ownIdsOf(id: string): readonly [string, string] {
+  return [id, formatAwakeableId(id, FIRST_AWAKEABLE_SIGNAL).slice(0, -AWAKEABLE_INDEX_LENGTH)];
+}
+
+/**
+ * Returns a fingerprint that is the same in every restart, or undefined if the call contains none of its caller's own ids. Those
+ * include the id of the first invocation, which is the seed, because a kept result can contain it.
+ */
+export function neutralFingerprintOf(
+  command: CallCommand | OneWayCallCommand,
+  { id, seedId }: Pick<Invocation, "id" | "seedId">,
+): InheritedCall["neutral"] {
+  const ids = [id, seedId.split(SUFFIX_MARK)[0] ?? id].flatMap((each) => ownIdsOf(each));
+  const neutral = (text: string): string => ids.reduce((rest, each) => rest.replaceAll(each, "\0"), text);
+  const { key, idempotencyKey, parameter } = command;
+  const input = new TextDecoder().decode(parameter);
+  if ([key, idempotencyKey ?? "", input].every((text) => neutral(text) === text)) return undefined;
+  return fingerprintOf({
+    ...command,
+    key: neutral(key),
+    ...(idempotencyKey !== undefined && { idempotencyKey: neutral(idempotencyKey) }),
+    parameter: new TextEncoder().encode(neutral(input)),
+  });
+}
+
 /** Returns the earlier invocation's call that this command repeats, and the callee to join if the input is the same. */
 export function inheritedCallOf(
-  { inherited }: Readonly<Invocation>,
+  caller: Readonly<Invocation>,
   command: CallCommand | OneWayCallCommand,
 ): { readonly call: InheritedCall; readonly callee: string | undefined } | undefined {
-  if (inherited === undefined || inherited.calls.length === 0 || command.idempotencyKey !== undefined)
-    return undefined;
+  const { inherited } = caller;
+  if (inherited === undefined || inherited.calls.length === 0) return undefined;
+  const { calls } = inherited;
   const { target, input } = fingerprintOf(command);
-  const same = inherited.calls.find((each) => each.target === target && each.input === input);
-  const call = same ?? inherited.calls.find((each) => each.target === target && each.takesAnyInput);
+  const neutral = calls.some((each) => "neutral" in each) ? neutralFingerprintOf(command, caller) : undefined;
+  const hasTarget = (each: InheritedCall): boolean =>
+    each.target === target || (neutral !== undefined && each.neutral?.target === neutral.target);
+  const hasInput = (each: InheritedCall): boolean =>
+    each.input === input || (neutral !== undefined && each.neutral?.input === neutral.input);
+  const same = calls.find((each) => hasTarget(each) && hasInput(each));
+  const call = same ?? calls.find((each) => hasTarget(each) && each.takesAnyInput);
+  // An idempotency key identifies the callee by itself, but only until it expires.
+  if (command.idempotencyKey !== undefined && call?.isKept !== true) return undefined;
   return call === undefined ? undefined : { call, callee: same?.callee };
 }
 
@@ -109,7 +151,23 @@ export function restartOf({ events }: Readonly<Invocation>): string | undefined 
   return events.findLast(({ kind }) => kind === "restarted")?.code;
 }
 
-/** Returns true for a restart that was cancelled or killed while its journal was being copied. Its handler never ran. */
+/**
+ * Returns the id of the newest restart that has taken over this invocation's work, or undefined if there is none. That restart
+ * may no longer be retained. An aborted restart takes over nothing.
+ */
+export function successorOf(tables: Tables, row: Readonly<Invocation>): string | undefined {
+  let successor: string | undefined;
+  for (let current: Readonly<Invocation> | undefined = row; current !== undefined;) {
+    const restart = restartOf(current);
+    if (restart === undefined || restart === current.extras?.outdatedRestart?.id) break;
+    const next: Readonly<Invocation> | undefined = tables.invocations.get(restart);
+    if (next !== undefined && isAbortedRestart(next)) break;
+    [successor, current] = [restart, next?.source.kind === "restart" ? next : undefined];
+  }
+  return successor;
+}
+
+/** Returns true for a restart that was outdated, or was stopped while its journal was being copied. Its handler never ran. */
 export function isAbortedRestart({ status, extras }: Readonly<Invocation>): boolean {
   return status === "completed" && extras?.partial !== undefined;
 }

@@ -6,7 +6,7 @@
  * still accepts in-flight steps and their results, and the invocation pauses after those steps. An invocation that is
  * cleaning up has higher limits, so that the cleanup can finish.
  */
-import { isUndoName, MessageType, type Message } from "@holdfast/protocol";
+import { isUndoStep, MessageType, type Message } from "@holdfast/protocol";
 
 import { isFifthEdition, type FoldSettings } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
@@ -33,10 +33,7 @@ export function mayBeFull(settings: FoldSettings, row: Readonly<Invocation>, byt
  */
 export function limitsOf(settings: FoldSettings, row: Readonly<Invocation>, next?: Message): JournalLimits {
   const cleansUp =
-    row.cancelledInAttempt > 0 ||
-    row.extras?.ending !== undefined ||
-    beginsCleanup(next) ||
-    openSteps(row).some(isUndoName);
+    row.cancelledInAttempt > 0 || row.extras?.ending !== undefined || beginsCleanup(next) || isUndoing(row);
   return cleansUp ? cleanupLimits(settings) : baseLimits(settings);
 }
 
@@ -51,7 +48,7 @@ export function cleanupLimits(settings: FoldSettings): JournalLimits {
 }
 
 function beginsCleanup(command: Message | undefined): boolean {
-  if (command?.type === MessageType.Run) return isUndoName(command.name ?? "");
+  if (command?.type === MessageType.Run) return isUndoStep(command);
   return (
     command?.type === MessageType.EndCalls ||
     (command?.type === MessageType.CancelCalls && command.call === 0)
@@ -65,6 +62,19 @@ export function withMargin({ entries, bytes }: JournalLimits): JournalLimits {
 /** Returns the names of the steps that have no result yet. */
 export function openSteps(row: Readonly<Invocation>): string[] {
   return [...row.open.values()].flatMap(({ kind, detail }) => (kind === "run" ? [detail] : []));
+}
+
+/**
+ * Returns true if the invocation's step of this name is an undo step. Open operations and events store no role. Undo steps follow
+ * all other steps, so one flag per invocation corrects the role that the name implies.
+ */
+export function isUndoOf({ extras }: Pick<Readonly<Invocation>, "extras">, name: string): boolean {
+  return extras?.hasOrdinaryUndoName !== true && isUndoStep({ name });
+}
+
+/** Returns true if an undo step has no result yet. */
+export function isUndoing(row: Readonly<Invocation>): boolean {
+  return openSteps(row).some((name) => isUndoOf(row, name));
 }
 
 /** Returns true if the journal exceeds its limits. */

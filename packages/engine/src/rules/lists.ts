@@ -13,7 +13,7 @@ import {
 
 import { assert, must } from "../assert.ts";
 import type { Invocation, JournalEntry, ObjectRow } from "../rows.ts";
-import type { ListRow } from "../sequence-rows.ts";
+import type { ListRow, Sequence } from "../sequence-rows.ts";
 import { listKey } from "../tables/sequence-tables.ts";
 import type { Tables } from "../tables/tables.ts";
 import { setExtras, type Fold } from "./fold.ts";
@@ -67,6 +67,13 @@ function release(fold: Fold, id: number): void {
   const list = fold.tables.sequences.lists.edit(listKey(id));
   list.references -= 1;
   if (list.references === 0) removeList(fold, listKey(id));
+}
+
+/** Removes the pages of a deleted stream in slices, as a list that has no references. The stream must drop the ID. */
+export function discardPages(fold: Fold, { id, next, bytes, pages }: Readonly<Sequence>): void {
+  const list = { id, next, bytes, pages, hash: 0, references: 0 };
+  fold.tables.sequences.lists.insert(listKey(id), list, true);
+  removeList(fold, listKey(id));
 }
 
 /** Runs one slice of the removal of a list that has no references. */

@@ -6,6 +6,7 @@ import { isInBacklog, joinBacklog, mustJoinBacklog } from "./backlog.ts";
 import { suspendFailed } from "./ending-state.ts";
 import { enterStatus, type Fold } from "./fold.ts";
 import { isOverdue, passLimits } from "./limit-turns.ts";
+import { holdIfOutdated } from "./state-validation.ts";
 import { closeExecutions } from "./streams.ts";
 import { clearTimer } from "./timers.ts";
 import { followReplacement } from "./unreached.ts";
@@ -27,6 +28,7 @@ export function startAttempt(fold: Fold, row: Invocation): void {
   row.nextRetryAt = 0;
   row.modifiedAt = fold.at;
   followReplacement(fold, row);
+  if (holdIfOutdated(fold, row)) return;
   const { scope, service } = row.target;
   // An overdue invocation waits for its expiry timer, outside of any queue.
   // A restart whose journal is being copied waits for its last slice in the same way.

@@ -43,6 +43,7 @@ export function countSuspension(fold: Fold, row: Invocation): void {
 
 /** Counts the invocation's outcome. Call this once its result is set. */
 export function countCompletion(fold: Fold, row: Invocation): void {
+  if (row.extras?.isOutdated === true) return;
   const isFailure = row.result?.kind === "failure";
   if (!isFailure) countRecovery(fold, row);
   if (row.extras?.stalledOn !== undefined) {

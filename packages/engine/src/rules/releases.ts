@@ -4,7 +4,7 @@
  */
 import type { EndpointManifest, ReleaseCause } from "@holdfast/protocol";
 
-import { isSixthEdition, RELEASE_CHANGES_MAX, RELEASES_MAX } from "../limits.ts";
+import { isEighthEdition, isSixthEdition, RELEASE_CHANGES_MAX, RELEASES_MAX } from "../limits.ts";
 import type { ReleaseHistoryRow, StoredRelease } from "../release-rows.ts";
 import type { DeploymentRow } from "../rows.ts";
 import { releaseHistoryKey, type Tables } from "../tables/tables.ts";
@@ -17,6 +17,7 @@ export type DeploymentChange = {
   readonly after: Deployment | undefined;
   readonly cause: ReleaseCause;
   readonly label?: string | undefined;
+  readonly checksCalls?: true | undefined;
   /** True if the request declares that the code was replaced, even if its manifest and name are unchanged. */
   readonly isReplaced?: boolean;
 };
@@ -33,11 +34,24 @@ export function releaseOn(
   return history?.releases.findLast((release) => release.deployment === deployment);
 }
 
+/** Omits the `ctx.since` names that older SDKs found in the source text. */
+export function withoutSinceNames(manifest: EndpointManifest): EndpointManifest {
+  const services = manifest.services.map((service) => ({
+    ...service,
+    handlers: service.handlers.map(({ since: _since, ...handler }) => handler),
+  }));
+  return { ...manifest, services };
+}
+
 /**
  * Returns true if both manifests declare the same services and handlers. `certain` is ignored, because a newer runtime may
  * describe the same schema in more detail.
  */
-export function hasSameServices(a: EndpointManifest, b: EndpointManifest): boolean {
+export function hasSameServices(
+  a: EndpointManifest,
+  b: EndpointManifest,
+  comparesSinceNames = false,
+): boolean {
   const text = ({ services }: EndpointManifest): string =>
     JSON.stringify(
       services.map((service) => ({
@@ -45,7 +59,7 @@ export function hasSameServices(a: EndpointManifest, b: EndpointManifest): boole
         handlers: service.handlers.map((handler) => ({ ...handler, certain: undefined })),
       })),
     );
-  return text(a) === text(b);
+  return comparesSinceNames ? text(a) === text(b) : text(withoutSinceNames(a)) === text(withoutSinceNames(b));
 }
 
 /**
@@ -68,11 +82,12 @@ export function reportsOtherRelease(
 export function recordReleases(fold: Fold, change: DeploymentChange): void {
   const { tables } = fold;
   if (!isSixthEdition(tables.settings)) return;
-  const { before, after, label, isReplaced = false } = change;
+  const { before, after, label, checksCalls, isReplaced = false } = change;
+  const comparesSinceNames = !isEighthEdition(tables.settings);
   const isOtherCode =
     isReplaced ||
     before === undefined ||
-    (after !== undefined && !hasSameServices(before.manifest, after.manifest));
+    (after !== undefined && !hasSameServices(before.manifest, after.manifest, comparesSinceNames));
   const served = new Set(after?.manifest.services.map(({ name }) => name));
   for (const service of new Set([...served, ...(before?.manifest.services.map(({ name }) => name) ?? [])])) {
     const current = tables.service(service)?.deployment;
@@ -91,7 +106,12 @@ export function recordReleases(fold: Fold, change: DeploymentChange): void {
           (label !== undefined && label !== (known.label ?? known.reported)));
       if (isOtherCode || isRenamed) {
         const names = { ...(label !== undefined && { label }), ...(reported !== undefined && { reported }) };
-        addRelease(history, { deployment: after.id, registeredAt: fold.at, ...names });
+        addRelease(history, {
+          deployment: after.id,
+          registeredAt: fold.at,
+          ...names,
+          ...(checksCalls && { checksCalls }),
+        });
         cause = before === undefined ? "registration" : "replacement";
       }
     }

@@ -31,7 +31,7 @@ export function forwardWrite(
   fold: Fold,
   row: Invocation,
   key: string,
-  { items, retentionMs, bytesMax }: StreamWrite,
+  { items, retentionMs, bytesMax, keepFailed }: StreamWrite,
   step: number,
 ): boolean {
   const to = remoteOwnerOfStream(fold.tables, key);
@@ -49,7 +49,11 @@ export function forwardWrite(
     at += item.length;
   }
   const write = { key, writer: row.id, step, request, retentionMs, bytesMax, lengths, bytes };
-  sendMessage(fold, to, { kind: "stream-write", ...write });
+  sendMessage(fold, to, {
+    kind: "stream-write",
+    ...write,
+    ...(keepFailed === undefined ? {} : { keepFailed }),
+  });
   return true;
 }
 

@@ -9,7 +9,7 @@ import type { Invocation } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 import type { Task } from "../task-rows.ts";
 import { stopTasks } from "./call-tree.ts";
-import type { Fold } from "./fold.ts";
+import { setExtras, type Fold } from "./fold.ts";
 import { releaseLists } from "./lists.ts";
 import { usesRestateSdk } from "./restate.ts";
 import { deferTasks } from "./tasks.ts";
@@ -79,6 +79,9 @@ export function removeJournal(fold: Fold, id: string): void {
   finishReading(fold, id);
   releaseLists(fold, id);
   fold.tables.removeJournal(id);
+  const row = fold.tables.invocations.edit(id);
+  if (row.extras !== undefined)
+    setExtras(row, { outcomes: undefined, restartableUntil: undefined, isUnhandledFailure: undefined });
 }
 
 export function finishReading(fold: Fold, id: string): void {

@@ -2,11 +2,13 @@
 import { comparableNumber, isExactNumber } from "@holdfast/protocol";
 
 import { hashText } from "../hash.ts";
-import { SCHEDULE_PERIODS_MAX } from "../limits.ts";
+import { isSixthEdition, SCHEDULE_PERIODS_MAX } from "../limits.ts";
 import type { CoveredPeriod, ScheduleProfile, ScheduleRow } from "../schedule-rows.ts";
 import { byCodeUnit } from "../tables/key-order.ts";
-import { coveredPeriods, spanning, waitingPeriods } from "./schedule-coverage.ts";
+import type { Fold } from "./fold.ts";
+import { coveredPeriods, periodOfAllRuns, spanning, waitingPeriods } from "./schedule-coverage.ts";
 import { settingsOfSchedule, timingOf } from "./schedules.ts";
+import { clearTimer } from "./timers.ts";
 
 /** The `until` of an absence that has not ended. Rows are stored as JSON, which has no infinity. */
 const OPEN_END = Number.MAX_SAFE_INTEGER;
@@ -27,12 +29,20 @@ export function profileOf(row: Readonly<ScheduleRow>, now: number): ScheduleProf
   };
 }
 
+/** Deletes a schedule, and keeps what a later backfill needs to know about its runs. */
+export function deleteSchedule(fold: Fold, row: Readonly<ScheduleRow>): void {
+  const { schedules, settings } = fold.tables;
+  if (row.timer !== "") clearTimer(fold, row.timer);
+  const period = isSixthEdition(settings) ? periodOfAllRuns(row, fold.at) : undefined;
+  if (period !== undefined) {
+    schedules.rememberDeleted(row.name, period);
+    schedules.keepProfile(deletedProfile(row, period, fold.at));
+  }
+  schedules.delete(row);
+}
+
 /** Returns the profile to keep for a schedule that is deleted at `now`. All of its runs lie in `period`. */
-export function deletedProfile(
-  row: Readonly<ScheduleRow>,
-  period: CoveredPeriod,
-  now: number,
-): ScheduleProfile {
+function deletedProfile(row: Readonly<ScheduleRow>, period: CoveredPeriod, now: number): ScheduleProfile {
   const absences = row.ended?.why === "undeclared" ? absencesOf(row) : [{ from: now, until: OPEN_END }];
   return { ...profileOf(row, now), absences, runs: [period] };
 }

@@ -205,10 +205,16 @@ export function endScheduledRun(fold: Fold, run: Readonly<Invocation>): void {
 
 export function applyRunReport(fold: Fold, name: string, id: string, report: RunReport): void {
   const { schedules } = fold.tables;
-  // The schedule may have been deleted, and its name may belong to a new one.
-  const known = schedules.get(name)?.running.find((run) => run.id === id);
-  if (known === undefined) return;
-  const row = schedules.edit(name);
+  // The schedule may have been deleted or renamed, and its name may belong to a new one.
+  const hasRun = ({ running }: Readonly<ScheduleRow>): boolean => running.some((run) => run.id === id);
+  let owner = schedules.get(name);
+  if ((owner === undefined || !hasRun(owner)) && name.includes("/"))
+    owner = [...schedules.declared()].find(
+      (each) => each.formerNames?.includes(name) === true && hasRun(each),
+    );
+  const known = owner?.running.find((run) => run.id === id);
+  if (owner === undefined || known === undefined) return;
+  const row = schedules.edit(owner.name);
   if ("startedAs" in report) {
     const { isSent: _isSent, ...run } = { ...known, id: report.startedAs };
     row.running = row.running.map((each) => (each.id === id ? run : each));

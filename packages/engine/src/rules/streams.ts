@@ -16,13 +16,19 @@ import {
 } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
-import { defaultFoldSettings, STREAM_WRITERS_MAX, STREAMS_PER_INVOCATION_MAX } from "../limits.ts";
+import {
+  defaultFoldSettings,
+  isEighthEdition,
+  STREAM_WRITERS_MAX,
+  STREAMS_PER_INVOCATION_MAX,
+} from "../limits.ts";
 import type { Invocation } from "../rows.ts";
 import type { ExecutionEnd, SequenceEntry, StreamRow, WrittenStream } from "../sequence-rows.ts";
 import { firstOffset, isStreamKey, streamKey } from "../tables/sequence-tables.ts";
 import { timerDue } from "../tables/tables.ts";
 import { endedByRequest } from "./ended-by-request.ts";
 import { setExtras, type Fold, type Refusal } from "./fold.ts";
+import { discardPages } from "./lists.ts";
 import { refuseFullOutbox, sendMessage } from "./partition-outbox.ts";
 import { forwardClose, forwardWrite, remoteOwnerOfStream, writtenStream } from "./remote-streams.ts";
 import { spend } from "./slices.ts";
@@ -82,6 +88,8 @@ export function appendItems(
   }
   if (step !== 0 && !executions.has(step)) executions.set(step, stream.next + 1);
   setLimits(fold, stream, write);
+  if (write.keepFailed === false) delete stream.keepFailed;
+  else if (write.keepFailed === true && isEighthEdition(fold.tables.settings)) stream.keepFailed = true;
   const tag = executions.get(step) ?? 0;
   for (const value of write.items) append(fold, stream, { kind: "item", writer, tag, value });
   finishAppending(fold, key, stream);
@@ -107,11 +115,12 @@ export function closeIn(fold: Fold, key: string, writer: string, kind: Execution
   if (step === undefined ? open.size === 0 : !open.has(step)) return;
   const stream = streams.edit(key);
   const executions = must(stream.writers.get(writer), `writer of ${key}`);
+  const closing = kind === "withdrawn" && stream.keepFailed === true ? "execution-failed" : kind;
   for (const each of step === undefined ? [...executions.keys()] : [step]) {
     const tag = must(executions.get(each), "execution");
     executions.delete(each);
-    if (kind === "withdrawn") stream.withdrawn.set(tag, stream.next);
-    append(fold, stream, { kind, writer, tag, value: NO_BYTES });
+    if (closing === "withdrawn") stream.withdrawn.set(tag, stream.next);
+    append(fold, stream, { kind: closing, writer, tag, value: NO_BYTES });
   }
   finishAppending(fold, key, stream);
 }
@@ -153,6 +162,30 @@ export function expireStream(fold: Fold, key: string): void {
   if (stream.pages.length === 0 && stream.writers.size === 0) streams.delete(key);
 }
 
+/** Returns true if the disk budget may delete the stream. */
+export function isEvictable({ retentionMs, writers }: Readonly<StreamRow>): boolean {
+  return retentionMs === 0 && writers.size === 0;
+}
+
+/** Returns true if the oldest page exceeds the current limits, but the stream's timer was set under higher ones. */
+export function isOverdue(now: Pick<Fold, "tables" | "at">, stream: Readonly<StreamRow>): boolean {
+  return trimDue(now, stream) <= now.at && timerDue(stream.timer) > now.at;
+}
+
+/** Makes all entries unreadable. In-flight writers continue at the next offset. The caller has cleared the timer. */
+export function deleteEntries(fold: Fold, key: string): void {
+  const { tables } = fold;
+  const { streams } = tables.sequences;
+  const stream = streams.edit(key);
+  discardPages(fold, stream);
+  Object.assign(stream, { id: tables.takeNumber(), bytes: 0, pages: [], timer: "" });
+  stream.withdrawn.clear();
+  if (stream.writers.size > 0) return;
+  if (stream.createdAt < fold.at) streams.delete(key);
+  // A successor that was created in this millisecond would reuse the positions of the deleted entries.
+  else stream.timer = setTimer(fold, fold.at + 1, { kind: "stream", id: key, completionId: 0 });
+}
+
 /** Reuses the key of the invocation's newest stream if it matches, because hashing a new key costs more than an append. */
 function keyOf(row: Readonly<Invocation>, { key: name, scope }: StreamWrite): string {
   const newest = row.extras?.streams?.at(-1)?.key;
@@ -181,14 +214,14 @@ function setLimits(
   stream.timer = "";
 }
 
-function retentionOf({ tables }: Fold, stream: StreamRow): number {
+function retentionOf({ tables }: Pick<Fold, "tables">, stream: StreamRow): number {
   const ms =
     stream.retentionMs || (tables.settings.streamRetentionMs ?? defaultFoldSettings.streamRetentionMs);
   return Math.max(ms, STREAM_RETENTION_MS_MIN);
 }
 
 /** The newest page is exempt from the size limit, so that readers can receive the newest write. */
-function isTooLarge({ tables }: Fold, stream: StreamRow): boolean {
+function isTooLarge({ tables }: Pick<Fold, "tables">, stream: StreamRow): boolean {
   const bytesMax = stream.bytesMax || (tables.settings.streamBytesMax ?? defaultFoldSettings.streamBytesMax);
   return stream.bytes > Math.min(bytesMax, STREAM_BYTES_MAX) && stream.pages.length > 1;
 }
@@ -220,7 +253,7 @@ function trim(fold: Fold, key: string, stream: StreamRow): void {
 }
 
 /** Returns the time at which the oldest page must be removed. */
-function trimDue(fold: Fold, stream: StreamRow): number {
+function trimDue(fold: Pick<Fold, "tables" | "at">, stream: StreamRow): number {
   const oldest = stream.pages[0];
   if (oldest === undefined) return Number.POSITIVE_INFINITY;
   return isTooLarge(fold, stream) ? fold.at : oldest.lastAt + retentionOf(fold, stream);

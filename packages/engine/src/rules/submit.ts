@@ -1,20 +1,23 @@
 /** Creates invocations for calls from clients and handlers. */
 import { flowFault, flowOf, type FlowControl } from "@holdfast/protocol";
 
-import { isSecondEdition, isFifthEdition } from "../limits.ts";
+import { isEighthEdition, isSecondEdition, isFifthEdition } from "../limits.ts";
 import type { Invocation, Target } from "../rows.ts";
-import { objectKeyOf, type Tables } from "../tables/tables.ts";
+import { objectKeyOf, type ObjectName, type Tables } from "../tables/tables.ts";
 import { begin } from "./admission.ts";
 import { awaitsSweep } from "./cancel-keys.ts";
 import { applyCancelEvents, watchCancelEvents } from "./cancel-on.ts";
 import { cancelCallTree, reasonOfTask } from "./cancel-tree.ts";
 import { forgetInvocation } from "./completion.ts";
 import { isBlockedBy } from "./deadlock.ts";
+import { hasReleasedKey } from "./failure-retention.ts";
 import { setExtras, type Fold, type Refusal } from "./fold.ts";
+import { restartOf } from "./identity.ts";
 import { killAhead } from "./kill-tree.ts";
 import { queueingOf } from "./limit-rules.ts";
 import { createInvocation, hasDerivedId, type Submission } from "./new-invocation.ts";
 import { directStop, pendingStop } from "./pending-stops.ts";
+import { runOf } from "./promises.ts";
 import { inboxFullMessage, invalidFlowMessage } from "./stored-messages.ts";
 import { hasBegun } from "./unclaimed-promises.ts";
 
@@ -117,11 +120,20 @@ function stopUnstarted(fold: Fold, submission: Submission): void {
 /**
  * Returns true if the invocation was cancelled or killed before its first attempt, or if its input was rejected. Such an
  * invocation did no work, so its key can be reused. For example, a caller that cancelled a delayed deletion can send it
- * again with the same key.
+ * again with the same key. Also returns true for a failure that has outlived its key's retention period.
  */
 export function isKeyFree(tables: Tables, row: Readonly<Invocation>): boolean {
+  if (hasReleasedKey(tables, row)) return true;
   if (row.extras?.isReplaced === true) return false;
+  // A restart does the work of the original, so a call that reused the key would repeat that work.
+  if (isEighthEdition(tables.settings) && restartOf(row) !== undefined) return false;
   return row.status === "completed" && !hasBegun(tables, row) && isSecondEdition(tables.settings);
+}
+
+/** Call before a promise is settled. Once a failed run has released its key, the promise belongs to the next run. */
+export function forgetReleasedRun(fold: Fold, workflow: ObjectName): void {
+  const run = runOf(fold.tables, workflow);
+  if (run !== undefined && hasReleasedKey(fold.tables, run)) forgetInvocation(fold, run);
 }
 
 /**

@@ -10,6 +10,9 @@ import { pin } from "./attempt-start.ts";
 import { refuseDeployment } from "./deployments.ts";
 import { setExtras, type Fold } from "./fold.ts";
 
+/** The code of an attempt that the server did not send, because the call is incompatible with the deployment. */
+export const START_REJECTED = "incompatible-code";
+
 /** Returns true if no attempt can have reached a handler. That includes an invocation without attempts. */
 export function isUnreached({ attempt, extras }: Readonly<Invocation>): boolean {
   return attempt === (extras?.unreachedAttempts ?? 0);

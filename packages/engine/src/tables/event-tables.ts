@@ -10,9 +10,10 @@ import type {
   BatchRow,
   CancelLinkRow,
   EventLogRow,
-  EventRow,
   EventWaiterRow,
+  ExpiredEventRow,
   PendingEventRow,
+  RetainedEventRow,
   TopicName,
   TopicRow,
 } from "../event-rows.ts";
@@ -34,6 +35,9 @@ export function splitTopicKey(topic: string): TopicName {
   const [scope = "", name = "", ...key] = topic.slice(TOPICS.length).split(" ");
   return { name, key: key.join(" "), ...(scope === "" ? {} : { scope }) };
 }
+
+/** Precedes the key of a topic in the key of its `ExpiredEventRow`. */
+export const EXPIRED_EVENTS = "expired-events/";
 
 export function eventKey(topic: Readonly<TopicRow>, offset: number): string {
   return `events/${topic.id}/${offset}`;
@@ -57,9 +61,10 @@ export function batchKey({ service, handler, key, scope = "" }: Target): string 
 
 export class EventTables {
   readonly topics: Table<TopicRow>;
-  readonly events: Table<EventRow>;
+  readonly events: Table<RetainedEventRow>;
   /** The position of each retained event whose sender gave it an ID. */
   readonly ids: Table<number>;
+  readonly expired: Table<ExpiredEventRow>;
   readonly waiters: Table<EventWaiterRow>;
   readonly pending: Table<PendingEventRow>;
   readonly batches: Table<BatchRow>;
@@ -72,6 +77,7 @@ export class EventTables {
     this.topics = metaTable(source, jsonCodec("A topic"));
     this.events = metaTable(source, EVENT_CODEC);
     this.ids = metaTable(source, jsonCodec("An event ID"));
+    this.expired = metaTable(source, jsonCodec("An expired event"));
     this.waiters = metaTable(source, jsonCodec("An event waiter"));
     this.pending = metaTable(source, PENDING_EVENT_CODEC);
     this.batches = metaTable(source, BATCH_CODEC);
@@ -81,10 +87,18 @@ export class EventTables {
   }
 
   get tables(): ReadonlyArray<Table<never>> {
-    const { topics, events, ids, waiters, pending, batches, cancelLinks } = this;
-    return [topics, events, ids, waiters, pending, batches, cancelLinks, this.#logs] as unknown as Array<
-      Table<never>
-    >;
+    const { topics, events, ids, expired, waiters, pending, batches, cancelLinks } = this;
+    return [
+      topics,
+      events,
+      ids,
+      expired,
+      waiters,
+      pending,
+      batches,
+      cancelLinks,
+      this.#logs,
+    ] as unknown as Array<Table<never>>;
   }
 
   /** True while a `cancelOn` event has not reached all of its invocations. */

@@ -1,5 +1,5 @@
 /** Indexes the handlers that subscribe to events. */
-import type { ServiceManifest } from "@holdfast/protocol";
+import { withoutSuperseded, type ServiceManifest } from "@holdfast/protocol";
 
 import type { Target } from "../rows.ts";
 import { byCodeUnit } from "./key-order.ts";
@@ -19,6 +19,30 @@ export function subscribersOf(
         byEvent.get(event)?.push({ service, handler, kind });
       }
     }
+  }
+  return option === "on" ? withoutRenamedTwice(byEvent, services) : byEvent;
+}
+
+/** After a rollback, a handler can subscribe under both its former and its new name. Only the former name is kept. */
+function withoutRenamedTwice(
+  byEvent: Map<string, Subscriber[]>,
+  services: readonly ServiceManifest[],
+): Map<string, Subscriber[]> {
+  const formerNames = new Map<string, readonly string[]>();
+  for (const { name: service, handlers } of services)
+    for (const { name, renamedFrom } of handlers)
+      if (renamedFrom !== undefined) formerNames.set(`${service}/${name}`, renamedFrom);
+  if (formerNames.size === 0) return byEvent;
+  for (const [event, subscribers] of byEvent) {
+    const named = subscribers.map((subscriber) => {
+      const name = `${subscriber.service}/${subscriber.handler}`;
+      return { subscriber, name, formerNames: formerNames.get(name) ?? [] };
+    });
+    const kept = new Set(withoutSuperseded(named).map(({ subscriber }) => subscriber));
+    byEvent.set(
+      event,
+      subscribers.filter((subscriber) => kept.has(subscriber)),
+    );
   }
   return byEvent;
 }

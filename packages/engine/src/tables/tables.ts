@@ -1,7 +1,5 @@
 /** Defines all tables of a partition, their key formats, and the in-memory data that is derived from them. */
 import {
-  eachDuration,
-  eachFlag,
   isRestateEndpoint,
   type HandlerManifest,
   type HandlerOptions,
@@ -59,6 +57,7 @@ import type {
 } from "../rows.ts";
 import { DeadlockTables } from "./deadlock-tables.ts";
 import { EventTables } from "./event-tables.ts";
+import { resolveSettings } from "./handler-settings.ts";
 import { CHUNK_ENTRIES_MAX, invocationTable } from "./invocation-table.ts";
 import { indexOfRules, type LimitRuleIndex } from "./limit-rule-index.ts";
 import { PackedWrites } from "./packed-writes.ts";
@@ -552,25 +551,6 @@ function asConfigured(row: Readonly<DeploymentRow>, service: ServiceManifest): S
   return { ...service, ...overrides, handlers };
 }
 
-function resolveSettings(
-  handler: HandlerOptions,
-  service: HandlerOptions,
-  defaults: FoldSettings,
-): HandlerSettings {
-  const abortTimeoutMs = handler.abortTimeoutMs ?? service.abortTimeoutMs;
-  return {
-    retryPolicy: {
-      ...defaults.retryPolicy,
-      ...definedOptions(service.retryPolicy ?? {}),
-      ...definedOptions(handler.retryPolicy ?? {}),
-    },
-    ...eachDuration(({ field }) => handler[field] ?? service[field] ?? defaults[field]),
-    ...eachFlag((name) => handler[name] ?? service[name] ?? false),
-    isAbortDefault:
-      abortTimeoutMs === undefined && defaults.abortTimeoutMs === defaultFoldSettings.abortTimeoutMs,
-  };
-}
-
 /** The inner map for a key, created if necessary. */
 function mapIn<Key, Value>(maps: Map<string, Map<Key, Value>>, key: string): Map<Key, Value> {
   const known = maps.get(key);
@@ -578,12 +558,6 @@ function mapIn<Key, Value>(maps: Map<string, Map<Key, Value>>, key: string): Map
   const created = new Map<Key, Value>();
   maps.set(key, created);
   return created;
-}
-
-/** Omits undefined and null values. JSON serializes an infinite number as null. */
-function definedOptions<T extends object>(options: T): Partial<T> {
-  const entries = Object.entries(options).filter(([, value]) => value !== undefined && value !== null);
-  return Object.fromEntries(entries) as Partial<T>;
 }
 
 /** Creates a table that only tracks chunks to delete. The invocation table writes chunks, and `Tables.journal` reads them. */

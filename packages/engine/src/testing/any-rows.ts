@@ -1,5 +1,6 @@
 /** Generators for every record and row that the types allow, for property tests of the codecs. */
-import { INVOCATION_STATUSES, type Failure, type RetryPolicy, type Result } from "@holdfast/protocol";
+import { INVOCATION_STATUSES, KNOWN_OUTCOMES } from "@holdfast/protocol";
+import type { Failure, Result, RetryPolicy } from "@holdfast/protocol";
 import fc from "fast-check";
 
 import { defaultFoldSettings, type FoldSettings } from "../limits.ts";
@@ -53,6 +54,10 @@ const indexOrNone = fc.oneof(fc.constant(-1), fc.nat(0xffff_ffff));
 const numbers = fc.array(number, { maxLength: 4 });
 const texts = fc.array(anyText, { maxLength: 4 });
 const optionalText = fc.option(anyText, { nil: undefined });
+const eventPointers = fc.array(fc.tuple(anyText, fc.nat()), { maxLength: 3 });
+const recipient = fc.record({ service: anyText, handler: anyText, id: anyText }, PLAIN);
+const eventFields = { name: anyText, key: anyText, scope: optionalText, id: optionalText, value: bytes };
+const newEvent = fc.record(eventFields, PLAIN);
 const named = fc.array(fc.tuple(anyText, number), { maxLength: 3 });
 
 const failure: fc.Arbitrary<Failure> = fc.record(
@@ -200,9 +205,10 @@ const overrides: fc.Arbitrary<ServiceOverrides> = fc
   .map((options) => JSON.parse(JSON.stringify(options)) as ServiceOverrides);
 
 function anyAction(kind: ActionRecord["kind"]): fc.Arbitrary<RecordBody> {
-  const values = fc.record({ id: anyText, text: anyText, flag: fc.boolean(), number, optionalText, result });
-  return values.map((some) =>
-    actionRecord(kind, some.id, {
+  const outcome = fc.constantFrom(...KNOWN_OUTCOMES);
+  const values = fc.record({ text: anyText, flag: fc.boolean(), number, optionalText, result, outcome });
+  return fc.tuple(anyText, values).map(([id, some]) =>
+    actionRecord(kind, id, {
       text: () => some.text,
       flag: () => some.flag,
       count: () => some.number,
@@ -211,6 +217,7 @@ function anyAction(kind: ActionRecord["kind"]): fc.Arbitrary<RecordBody> {
       deployment: () => some.optionalText,
       completion: () => some.number,
       result: () => some.result,
+      outcome: () => some.outcome,
     }),
   );
 }
@@ -310,6 +317,7 @@ export const anyBody: fc.Arbitrary<RecordBody> = fc.oneof(
   body("restart", { ...restart, carryOver }),
   body("restart", { ...restart, carryOver, result }),
   body("expire", { ids: texts, budget: fc.boolean() }),
+  body("trim-streams", { keys: texts, cause: fc.constantFrom("operator", "budget", "retention") }),
   body("register-deployment", registration),
   body("register-deployment", { ...registration, release: fc.record({ label: anyText }, PLAIN) }),
   body("remove-deployment", { id: anyText, force: fc.boolean() }),
@@ -356,15 +364,10 @@ export const anyBody: fc.Arbitrary<RecordBody> = fc.oneof(
   }),
   body("restart-slice", { restarts: plannedRestarts }),
   body("restart-slice", { restarts: plannedRestarts, part: restartPart }),
-  body("emit-event", {
-    event: fc.record(
-      { name: anyText, key: anyText, scope: optionalText, id: optionalText, value: bytes },
-      PLAIN,
-    ),
-    recipients: fc.array(fc.record({ service: anyText, handler: anyText, id: anyText }, PLAIN), {
-      maxLength: 3,
-    }),
-  }),
+  body("delete-events", { events: eventPointers, batched: eventPointers }),
+  body("forget-events", { events: eventPointers }),
+  body("redeliver-event", { event: fc.tuple(anyText, fc.nat()), recipient, again: fc.boolean() }),
+  body("emit-event", { event: newEvent, recipients: fc.array(recipient, { maxLength: 3 }) }),
   body("receive", {
     from: fc.nat(63),
     first: fc.nat(),

@@ -90,6 +90,7 @@ export function sequenceAndEventRows({ sequences, events }: Tables): Array<reado
     ...rowsUnder(events.topics, "topics/"),
     ...rowsUnder(events.events, "events/"),
     ...rowsUnder(events.ids, "event-ids/").map(([key, position]) => [key, { position }] as const),
+    ...rowsUnder(events.expired, "expired-events/"),
     ...rowsUnder(events.waiters, "event-waiters/"),
     ...rowsUnder(events.pending, "pending-events/"),
     ...rowsUnder(events.cancelLinks, "cancel-links/"),

@@ -117,8 +117,16 @@ function restartOne(world: World, draws: Draws): void {
 }
 
 function clearByOperator(draws: Draws): void {
-  const object = { service: draws.oneOf(["cart", "lazy"]), key: "ada" };
-  draws.apply({ kind: "patch-state", ...object, expectedVersion: -1, entries: [], clearsLists: true });
+  const kind = draws.below(7);
+  const cause = (["operator", "budget", "retention"] as const)[kind - 4];
+  const keys = ["streams//log", "streams//chat"];
+  const object = { service: kind % 2 === 0 ? "cart" : "lazy", key: "ada", expectedVersion: -1, entries: [] };
+  const lists = kind < 2 ? ({ clearsLists: true } as const) : { removedLists: ["z"] };
+  draws.apply(
+    cause === undefined
+      ? { kind: "patch-state", ...object, ...lists }
+      : { kind: "trim-streams", keys, cause },
+  );
 }
 
 function anyEvent(draws: Draws): NewEvent {
@@ -186,7 +194,13 @@ function streamMessages(world: World, draws: Draws, { id, open }: Readonly<Invoc
     scope: draws.oneOf(["", "", "", "s"]),
     items: anyItems(draws),
     retentionMs: draws.oneOf([0, 0, 0, 1_000, 4_000, Number.MAX_SAFE_INTEGER]),
-    bytesMax: draws.oneOf([0, 0, 0, 30, 40_000]),
+    ...draws.oneOf([
+      { bytesMax: 0 },
+      { bytesMax: 0, keepFailed: true },
+      { bytesMax: 0 },
+      { bytesMax: 30, keepFailed: false },
+      { bytesMax: 40_000 },
+    ]),
   };
   const steps = [...open].flatMap(([completionId, { kind }]) => (kind === "run" ? [completionId] : []));
   const kind = draws.below(8);

@@ -17,6 +17,8 @@ export type InvocationActionResponse = {
   readonly newInvocationId?: string;
   /** Additional information about the outcome, such as how a restart from the failed step chose its starting point. */
   readonly reason?: string;
+  /** For a large restart, the number of callees that changed during the restart and remain failed. */
+  readonly skippedCallees?: number;
   /** For a move with `resume`, true if the invocation was already on the target deployment, so it was resumed but not moved. */
   readonly onlyResumed?: boolean;
   /** True after a dry run: nothing has changed. */
@@ -24,6 +26,42 @@ export type InvocationActionResponse = {
   /** For a restart with `dryRun`, what the restart would do. */
   readonly plan?: RestartPlan;
 };
+
+/** An operator's answers to the questions of a restart. */
+export type RestartChoices = Pick<
+  InvocationActionRequest<"restart">,
+  "keep" | "rerun" | "repeatSteps" | "others" | "rereadState"
+>;
+
+/** A step for which the journal does not show what is safe. `restart-unsafe` lists the first 100 in `details.questions`. */
+export type RestartQuestion = {
+  /** The restarted invocation, or one of its callees. */
+  readonly invocationId: string;
+  readonly commandIndex: number;
+  /** The name that `keep` and `rerun` accept. */
+  readonly name: string;
+  /** docs/reference/restarts.md explains what each answer means for each kind. */
+  readonly kind:
+    | "after-failure"
+    | "reversed"
+    | "undo-unknown"
+    | "at-most-once"
+    | "old-value"
+    | "old-signal"
+    | "state-changed"
+    | "state-write"
+    | "cannot-keep"
+    | "changed-input"
+    | "same-uuid"
+    | "undone";
+  /** A clause that names the step. */
+  readonly reason: string;
+  /** `others` does not answer a question of the kind "state-changed", "state-write", "changed-input" or "same-uuid". */
+  readonly answers: ReadonlyArray<"keep" | "rerun" | "reread-state">;
+};
+
+/** Questions with the same name and kind. The other fields are those of the first such question. */
+export type RestartQuestionCount = RestartQuestion & { readonly count: number };
 
 /** The steps that a restart would keep and those that it would run again. Each list is limited to the first 100. */
 export type RestartPlan = {
@@ -43,8 +81,12 @@ export type InputChange = { readonly path: string; readonly before?: string; rea
 /** How many restarts of a bulk action would keep a step, and how many would run it again. */
 export type RestartStepCount = {
   readonly name: string;
+  /** The name that `keep` and `rerun` accept. Absent for a command without an effect, such as a sleep. */
+  readonly choiceName?: string;
   readonly kept: number;
   readonly again: number;
+  /** How many of the steps counted in `again` did not succeed. Absent if there are none. */
+  readonly failed?: number;
   /** How many of the restarts counted in `again` keep the step's idempotency key. */
   readonly sameKey: number;
 };
@@ -52,6 +94,8 @@ export type RestartStepCount = {
 /** A step, call or wait in a journal. */
 export type RestartStep = Pick<JournalEntryInfo, "type" | "name" | "detail"> & {
   readonly commandIndex: number;
+  /** The name that `keep` and `rerun` accept. Absent for a command without an effect, such as a sleep. */
+  readonly choiceName?: string;
   readonly succeeded: boolean;
   /** Set if the step runs again with its original idempotency key. */
   readonly sameKey?: true;
@@ -114,6 +158,12 @@ export type BulkProgress = {
   readonly reasons?: ReadonlyArray<{ readonly reason: string; readonly count: number }>;
   /** For a restart with `dryRun`, how often each step would be kept or run again. Limited to the first 100 step names. */
   readonly steps?: readonly RestartStepCount[];
+  /** For a restart, the open questions of the rejected invocations. Limited to the first 100 groups. */
+  readonly questions?: readonly RestartQuestionCount[];
+  /** The number of restarts that had to wait for a lock, and that fail with `restart-unsafe` if their state changes meanwhile. */
+  readonly waitingForLock?: number;
+  /** The number of callees that changed during large restarts and remain failed. */
+  readonly skippedCallees?: number;
   /** For a restart, the first 100 restarted invocations, each with the id of its new invocation. */
   readonly restarted?: ReadonlyArray<{ readonly id: string; readonly newInvocationId: string }>;
   readonly finished: boolean;

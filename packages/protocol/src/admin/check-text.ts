@@ -60,7 +60,7 @@ const IDS_SHOWN = 3;
 /** Returns caveats that apply to the "compatible" verdicts in this report. */
 export function checkNotes({
   upToWait = 0,
-  valuesNotCompared = 0,
+  notChecked,
   alreadyFailing,
   schedules,
 }: AnyReport): readonly string[] {
@@ -68,10 +68,6 @@ export function checkNotes({
   if (upToWait > 0)
     notes.push(
       `${counted(upToWait, "compatible invocation was", "compatible invocations were")} checked only up to a wait for a signal, promise, awakeable or call, or partway through a long loop.`,
-    );
-  if (valuesNotCompared > 0)
-    notes.push(
-      `For ${counted(valuesNotCompared, "compatible invocation")}, some values used by completed steps were not compared with the current code. A reordered loop or a changed id could go unnoticed.`,
     );
   if (alreadyFailing !== undefined && alreadyFailing.count > 0)
     notes.push(
@@ -83,6 +79,7 @@ export function checkNotes({
     );
   if (schedules !== undefined && schedules.alreadyFailing.count > 0)
     notes.push(failingNote("schedule", schedules.alreadyFailing.count, schedules.alreadyFailing.names));
+  if (notChecked !== undefined) notes.push(`The check does not cover: ${notChecked.join("; ")}.`);
   return notes;
 }
 

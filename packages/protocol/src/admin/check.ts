@@ -3,7 +3,8 @@
 import type { Baseline } from "../baseline.ts";
 import type { InvocationFilter } from "../invocation-filter.ts";
 import type { EndpointManifest } from "../manifest.ts";
-import { declaredScheduleName } from "../schedules.ts";
+import { activeSchedules } from "../renames.ts";
+import type { EventQuery } from "../retained-data.ts";
 import type { Objection, TrialSubject, Verdict } from "../verdict.ts";
 
 /** The body of `POST /check`. Specify exactly one of `deployment` and `url`. */
@@ -28,10 +29,9 @@ export type CheckReport = {
   readonly cannotTell: number;
   /** The number of compatible invocations whose check stopped at a wait, because the awaited value is not known yet. */
   readonly upToWait: number;
-  /**
-   * The number of compatible invocations for which some values used by completed steps could not be compared between the
-   * current code and the new code.
-   */
+  /** The kinds of change that a compatible verdict does not rule out. Absent if nothing is compatible. */
+  readonly notChecked?: readonly string[];
+  /** A legacy field that equals `compatible`, because no check compares the values that steps have used. */
   readonly valuesNotCompared: number;
   /** Compatible invocations that fail in the same way with their current code. At most 1,000 are listed. */
   readonly alreadyFailing: { readonly count: number; readonly invocations: readonly CheckedInvocation[] };
@@ -103,26 +103,37 @@ export type JournalLine = CheckedInvocation &
 
 /** The body of `POST /journals`, without its filter. */
 export type JournalsOptions = {
-  /** Adds the stored state and promises that a look-ahead needs, and a line for each schedule. */
+  /** Adds the stored state, promises and lists that a look-ahead needs, and a line for each schedule. */
   readonly lookAhead?: boolean;
   /** Replays each journal on its current deployment, and adds the result as `baseline`. */
   readonly baselines?: boolean;
+  /** The retained events to add, by the `id` of a line. A baseline also adds the events that the current code waits for. */
+  readonly events?: Readonly<Record<string, readonly EventQuery[]>>;
   /** Returns only these schedules, and no invocations. */
   readonly schedules?: readonly string[];
 };
 
 /** Returns true for a declared schedule that would end if this code were registered, because the code no longer declares it. */
 export function isReplacedSchedule(manifest: EndpointManifest, subject: TrialSubject): boolean {
-  const { service, handler, schedule } = subject;
+  const { schedule } = subject;
   if (schedule?.isDeclared !== true) return false;
-  const handlers = manifest.services.find(({ name }) => name === service)?.handlers;
-  const declared = handlers?.find(({ name }) => name === handler)?.schedules ?? [];
-  return !declared.some(({ name }) => declaredScheduleName(service, handler, name) === schedule.name);
+  return !activeSchedules(manifest.services).some(({ name, formerNames }) =>
+    [name, ...formerNames].includes(schedule.name),
+  );
 }
 
 export const JOURNALS_END = '{"end":true}';
 
 const LISTED_MAX = 1_000;
+
+const NOT_CHECKED: readonly string[] = [
+  "code inside steps or after the next step",
+  "values that completed steps have used",
+  "step results without an output schema",
+  "the order of unnamed random values and awakeables",
+  "errors that the handler catches",
+  "code that reads external state between steps",
+];
 
 type Subject = Pick<TrialSubject, "service" | "handler" | "schedule">;
 
@@ -136,7 +147,6 @@ type Gathered = Finding & {
 export class CheckTally {
   #compatible = 0;
   #upToWait = 0;
-  #valuesNotCompared = 0;
   readonly #alreadyFailing = { count: 0, invocations: [] as CheckedInvocation[] };
   readonly #groups = new Map<string, Gathered>();
   readonly #otherServices = new Map<string, number>();
@@ -148,10 +158,9 @@ export class CheckTally {
     else this.#addFinding(invocation, findingOf(subject, verdict));
   }
 
-  #addCompatible(invocation: CheckedInvocation, { outlook, failsAlready, valuesNotCompared }: Verdict): void {
+  #addCompatible(invocation: CheckedInvocation, { outlook, failsAlready, replays }: Verdict): void {
     this.#compatible += 1;
-    if (outlook?.isPartial === true) this.#upToWait += 1;
-    if (valuesNotCompared === true) this.#valuesNotCompared += 1;
+    if (outlook?.isPartial === true || replays === true) this.#upToWait += 1;
     if (failsAlready === true && (this.#alreadyFailing.count += 1) <= LISTED_MAX)
       this.#alreadyFailing.invocations.push(invocation);
   }
@@ -182,6 +191,7 @@ export class CheckTally {
     const sum = (wanted: Objection["kind"]): number =>
       groups.reduce((total, { kind, count }) => total + (kind === wanted ? count : 0), 0);
     const [compatible, incompatible, unknown] = [this.#compatible, sum("stops"), sum("cannot-tell")];
+    const schedules = this.#schedules.report();
     return {
       total: compatible + incompatible + unknown,
       compatible,
@@ -191,11 +201,12 @@ export class CheckTally {
       stop: incompatible,
       cannotTell: unknown,
       upToWait: this.#upToWait,
-      valuesNotCompared: this.#valuesNotCompared,
+      valuesNotCompared: compatible,
+      ...(compatible + schedules.compatible > 0 && { notChecked: NOT_CHECKED }),
       alreadyFailing: { ...this.#alreadyFailing },
       groups,
       otherServices: Object.fromEntries(this.#otherServices),
-      schedules: this.#schedules.report(),
+      schedules,
     };
   }
 }

@@ -3,6 +3,7 @@
 import type { BatchRule } from "../events.ts";
 import type { HandlerDurations, RetryPolicy, Versioning } from "../handler-options.ts";
 import type { EndpointManifest, HandlerKind, ServiceKind } from "../manifest.ts";
+import type { TriggerChange } from "./triggers.ts";
 
 export type Wire = EndpointManifest["wires"][number];
 
@@ -49,6 +50,8 @@ export type RegisterDeploymentRequest = {
   readonly force?: boolean;
   /** Accept changes that would otherwise be rejected with `breaking-change`. */
   readonly breaking?: boolean;
+  /** Replay delayed and queued calls against this code before they start. Their code outside of steps runs during the replay. */
+  readonly checkCalls?: boolean;
   /** Report what would happen, and change nothing. */
   readonly dryRun?: boolean;
   readonly metadata?: Readonly<Record<string, string>>;
@@ -63,6 +66,8 @@ export type RegisterDeploymentResponse = {
   readonly replaced?: true;
   readonly dryRun: boolean;
   readonly changes: readonly ServiceChange[];
+  /** Absent if no trigger changes. The warnings are also in `changes`. */
+  readonly triggers?: readonly TriggerChange[];
 };
 
 /** What a registration changes for one service. */

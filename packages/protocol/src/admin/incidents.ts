@@ -26,6 +26,8 @@ export const INCIDENT_KINDS = [
   "server",
   "disk",
   "pause",
+  "failed",
+  "missed-events",
 ] as const;
 export type IncidentKind = (typeof INCIDENT_KINDS)[number];
 
@@ -107,7 +109,7 @@ export type Incident = {
   readonly wasCancelled?: true;
   /** The operator's acknowledgement. It is removed if the incident gets worse. */
   readonly acknowledged?: IncidentAcknowledgement;
-  /** Set if the damage is permanent. The incident then stays open until an operator acknowledges it. */
+  /** Set if the damage is permanent. The incident then stays open until an operator acknowledges or repairs it. */
   readonly requiresAcknowledgement?: true;
   /** The title, such as "billing/charge has been failing since the release of 2030-01-31T21:41Z". */
   readonly title: string;
@@ -122,7 +124,7 @@ export type Incident = {
    * affected occurrences.
    */
   readonly calls: number;
-  /** The first 200 invocations that need manual repair. Only for failed undo steps. */
+  /** Up to 200 invocations that need manual repair. Only for steps that were not undone, and for the kind "failed". */
   readonly invocations?: readonly string[];
   /** The names of up to 20 affected schedules. */
   readonly schedules?: readonly string[];

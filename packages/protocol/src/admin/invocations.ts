@@ -3,6 +3,7 @@
 import type { StopDetails } from "../cancellation.ts";
 import type { InvocationStatus, WaitReason } from "../invocation-filter.ts";
 import type { QueueOptions } from "../queue-options.ts";
+import type { StepOutcome } from "../step-outcome.ts";
 import type { StreamName } from "../streams.ts";
 import type { Tags } from "../tags.ts";
 
@@ -194,6 +195,13 @@ export type JournalEntryInfo = {
    * one execution that `executions` does not count.
    */
   readonly executionsUnknown?: number;
+  /**
+   * For a step of a completed invocation, what is known about its effect. Also set for a call or send that was recorded as undone.
+   * Absent for clock reads and tickets, and if the journal is larger than 64 MiB.
+   */
+  readonly outcome?: StepOutcome;
+  /** Set if an operator recorded `outcome`. */
+  readonly isOutcomeRecorded?: true;
   /** For a step, the number of failed executions so far, and the last failure. */
   readonly stepFailures?: number;
   readonly lastStepFailure?: FailureInfo;

@@ -7,6 +7,7 @@ import { type CheckGroup, type TagCounts } from "./check.ts";
 import { sentenceTime, withClockTimes } from "./incidents.ts";
 import { pauseLine, type LimitRuleInfo } from "./limit-rules.ts";
 import type { ReleaseInfo } from "./releases.ts";
+import type { TriggerChange } from "./triggers.ts";
 
 /** `POST /services/{service}/roll-back` */
 export type RollBackRequest = {
@@ -61,6 +62,8 @@ export type RollBack = {
   }>;
   /** The handlers that are removed or change their kind. */
   readonly breaks: readonly string[];
+  /** Absent if no trigger changes. The warnings are also in `warnings`. */
+  readonly triggers?: readonly TriggerChange[];
   readonly warnings: readonly string[];
   /** The compatible in-flight invocations, which are moved to `to`. */
   readonly going: {
@@ -142,6 +145,7 @@ function invocationSentences({
   staying,
   pauses,
   releases,
+  services,
 }: RollBack): ReadonlyArray<string | false> {
   const { count, waiting, running, held, unchecked, tags } = going;
   const stay = staying.reduce((sum, group) => sum + group.count, 0);
@@ -151,7 +155,8 @@ function invocationSentences({
     count > 0 &&
       `${counted(count, "in-flight invocation moves", "in-flight invocations move")} to that deployment${whoseText(tags)}.`,
     count + stay > 0 && sources.length > 1 && `In-flight invocations are moved from ${sources.join(", ")}.`,
-    count + stay === 0 && "There are no in-flight invocations to move.",
+    count + stay === 0 &&
+      `There are no in-flight invocations of ${services.map(({ service }) => service).join(", ")} to move.`,
     retried > 0 &&
       `${counted(retried, "is", "are")} retried${pauses.length === 0 ? " immediately" : ""}, without repeating successful steps.`,
     waiting > 0 && `${counted(waiting, "is waiting and continues", "are waiting and continue")} to wait.`,

@@ -55,6 +55,8 @@ export type HealthInfo = {
   readonly invocations?: Readonly<Partial<Record<InvocationStatus, number>>>;
   readonly deployments: { readonly total: number; readonly unreachable: number };
   readonly disk?: { readonly usedBytes: number; readonly freeBytes: number; readonly logBytes: number };
+  /** The data that counts toward the disk budget. */
+  readonly data?: DataUsage;
   readonly memory: { readonly residentBytes: number };
   /** The first few pauses of services, handlers, keys and scopes. Pauses are intentional, so they do not count as problems. */
   readonly pauses?: readonly LimitRuleInfo[];
@@ -76,6 +78,8 @@ export type HealthInfo = {
     readonly receiver?: string;
     /** Id of the Kafka subscription that has the problem. */
     readonly subscription?: string;
+    /** The service and the handler of the webhook that has the problem. */
+    readonly webhook?: { readonly service: string; readonly handler: string };
     /** The partition that does not respond or does not receive its messages. */
     readonly partition?: number;
   }>;
@@ -131,4 +135,16 @@ export type PartitionInfo = {
   readonly durablePosition: number;
   readonly checkpointPosition: number;
   readonly checkpointedAt?: string;
+};
+
+/** The approximate sizes of the stored data. A background scan measures them, so they can be a few minutes old. */
+export type DataUsage = {
+  /** Completed invocations and their journals. */
+  readonly invocationBytes: number;
+  readonly stateBytes: number;
+  readonly listBytes: number;
+  readonly streamBytes: number;
+  readonly eventBytes: number;
+  /** The part of state, lists, streams and events that the disk budget never deletes. */
+  readonly protectedBytes: number;
 };

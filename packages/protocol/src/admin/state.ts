@@ -25,12 +25,12 @@ export type StateInfo = {
   readonly queued: number;
 };
 
-/** `PUT` replaces all entries. `PATCH` sets the given entries, and removes those in `remove`. Neither changes a list. */
+/** `PUT` replaces all entries and keeps the lists. `PATCH` sets the given entries, and removes those in `remove`. */
 export type StateChangeRequest = {
   /** Rejects the change if the state has a different version. */
   readonly expectedVersion?: number;
   readonly entries?: Readonly<Record<string, unknown>>;
-  /** `PATCH` only. */
+  /** `PATCH` only. As in `ctx.state.clear`, a name can also be that of a list. */
   readonly remove?: readonly string[];
 };
 

@@ -20,7 +20,14 @@ export type SubscriptionRequest = {
   readonly options?: KafkaProperties;
 };
 
-/** A record that started no invocation, or a gap in a partition that begins at `offset`. */
+export type SubscriptionUpdate = {
+  /** The handler for all records that have not been read yet, as `service://SERVICE/HANDLER`. */
+  readonly sink?: string;
+  /** Options to set. Other options keep their values. `group.id` and `auto.offset.reset` cannot change. */
+  readonly options?: KafkaProperties;
+};
+
+/** A record that has an invalid value or started no invocation, or a gap in a partition that begins at `offset`. */
 export type RecordFailure = {
   readonly topic: string;
   readonly partition: number;
@@ -28,13 +35,15 @@ export type RecordFailure = {
   readonly offset: string;
   readonly at: string;
   readonly message: string;
+  /** The invocation that keeps an invalid value. Restart it after you have corrected the schema, or with a corrected input. */
+  readonly invocationId?: string | undefined;
 };
 
 export type SubscriptionInfo = Required<SubscriptionRequest> & {
   readonly id: string;
   /** The consumer group: the `group.id` of the options or of the cluster, or else the subscription's ID. */
   readonly groupId: string;
-  /** `throttled` means that back-pressure has stopped the subscription. `failing` means that an error has stopped it. */
+  /** `throttled` means that back-pressure has stopped at least one partition. `failing` means that an error has. */
   readonly status: "starting" | "consuming" | "throttled" | "failing";
   /** The number of offsets that have not been read. Absent until the broker has responded. */
   readonly lag?: number;
@@ -52,6 +61,8 @@ export type SubscriptionDetail = SubscriptionInfo & {
     readonly partition: number;
     readonly offset: string;
     readonly lag?: number;
+    /** The records that started no invocation, including those that `failures` no longer lists. Absent if there are none. */
+    readonly skipped?: { readonly count: number; readonly firstOffset: string; readonly lastOffset: string };
   }>;
   /** The 100 most recent failures, newest first. */
   readonly failures: readonly RecordFailure[];
@@ -70,6 +81,13 @@ export interface Subscriptions {
   create(request: SubscriptionRequest): Promise<SubscriptionDetail>;
   list(): Promise<readonly SubscriptionInfo[]>;
   get(id: string): Promise<SubscriptionDetail>;
+  /**
+   * Changes the handler or the options of a subscription. The subscription keeps its position, so no record is skipped or
+   * repeated.
+   *
+   * @example await subscriptions.update(id, { sink: "service://checkout/place" });
+   */
+  update(id: string, update: SubscriptionUpdate): Promise<SubscriptionDetail>;
   /** Deletes a subscription. Its invocations keep running. `warnings` reports final offsets that were not committed. */
   delete(id: string): Promise<DeletedSubscription>;
 }

@@ -74,7 +74,7 @@ export function takeOverSentences(
     );
   if (stop + cannotTell > 0)
     sentences.push(
-      "Delayed and queued calls that have not started will run on this code, regardless of their verdict.",
+      "Delayed and queued calls start on this code, unless they are incompatible and were accepted by another deployment. Keep that deployment running for them.",
     );
   return sentences;
 }

@@ -13,6 +13,7 @@ import {
   type NotificationResult,
   type Result,
 } from "../message.ts";
+import { STEP_ROLES } from "../step-role.ts";
 
 /** Makes fast-check generate objects with the normal prototype, like decoded messages. */
 const PLAIN = { noNullPrototype: true } as const;
@@ -77,6 +78,8 @@ const meta: fc.Arbitrary<CommandMeta> = fc.record(
     isCleanup: fc.constant(true as const),
     hasNoUndo: fc.constant(true as const),
     undoes: id,
+    role: fc.constantFrom(...STEP_ROLES),
+    isKept: fc.constant(true as const),
     cancelsBefore: fc.nat(3),
     waitsBeforeCancel: fc.integer({ min: 1, max: 300 }),
     positions: fc.array(fc.tuple(text, text), { minLength: 1, maxLength: 3 }),
@@ -229,12 +232,17 @@ const start = fc.record(
       {
         bases: fc.array(fc.tuple(text, uint32), { maxLength: 2 }),
         steps: fc.array(fc.tuple(text, uint32, text), { maxLength: 2 }),
+        unknown: fc.array(text, { minLength: 1, maxLength: 2 }),
       },
-      PLAIN,
+      { ...PLAIN, requiredKeys: ["bases", "steps"] },
     ),
+    kept: fc.array(fc.record({ identity: text, occurrence: uint32, value: text }, PLAIN), { maxLength: 2 }),
+    failedEntries: id,
+    lostEntries: uint32,
     firstAwakeable: id,
     passedEntries: id,
     givenEntries: id,
+    mayBeReplaced: fc.constant(true as const),
     recordedOn: text,
     deployment: text,
   },
@@ -270,6 +278,9 @@ const error = fc.record(
     relatedCommandName: text,
     relatedCommandType: uint32,
     nextRetryDelayMs: time,
+    invalidEvents: fc.array(fc.record({ index: uint32, message: text }, { noNullPrototype: true }), {
+      minLength: 1,
+    }),
     sawCancel: fc.constant(true as const),
     behavior: fc.constantFrom(...Object.values(ErrorBehavior)),
   },
@@ -306,7 +317,7 @@ const controlArbitraries: Readonly<Record<string, fc.Arbitrary<Message>>> = {
     PLAIN,
   ),
   StepOutput: fc.record(
-    { type: fc.constant(MessageType.StepOutput), ...streamWrite, completionId: id },
+    { type: fc.constant(MessageType.StepOutput), ...streamWrite, completionId: id, keepFailed: fc.boolean() },
     PLAIN,
   ),
   StepStopped: fc.record({ type: fc.constant(MessageType.StepStopped), completionId: id }, PLAIN),

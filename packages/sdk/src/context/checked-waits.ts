@@ -1,13 +1,18 @@
-/** Readers for the values of signals, awakeables and promises that have a schema. */
-import { awakeableSchemaSubject, type NotificationResult, type Result } from "@holdfast/protocol";
+/** Readers for the values of signals, awakeables, promises and steps that have a schema. */
+import {
+  awakeableSchemaSubject,
+  hash32,
+  mayFollowOtherCode,
+  type NotificationResult,
+  type Result,
+} from "@holdfast/protocol";
 
 import { certainSchemaOf } from "../definition/certain-schema.ts";
 import { promisesFingerprint } from "../definition/definition.ts";
 import { traitsOf } from "../definition/schema-traits.ts";
-import { TerminalError } from "../errors.ts";
+import { PauseError, TerminalError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
-import { AttemptOver } from "../replay/failure.ts";
-import { hash32 } from "../replay/hash.ts";
+import { AttemptOver, markIncompatible } from "../replay/failure.ts";
 import type { Reader } from "../replay/operations.ts";
 import type { Session } from "../replay/session.ts";
 import { readWithoutValue } from "../replay/stored-values.ts";
@@ -50,14 +55,48 @@ export class CheckedWaits {
    * invalid value does not settle the awakeable.
    */
   awakeable(index: number, place: ValuePlace, schema: StandardSchema): Reader<unknown> {
-    const { notes } = this.#session;
-    const { fingerprint } = traitsOf(schema);
+    const { notes, start } = this.#session;
+    const { fingerprint, isDescribed } = traitsOf(schema);
     const subject = awakeableSchemaSubject(index);
     if (notes.get(subject)?.note.schema !== fingerprint)
       notes.add({ subject, schema: fingerprint }, certainOf(schema), false);
-    const wasOther = () => (notes.get(subject)?.firstSchema === fingerprint ? "no" : "yes");
+    const wasOther = () => {
+      if (!isDescribed) return mayFollowOtherCode(start) ? "maybe" : "no";
+      return notes.get(subject)?.firstSchema === fingerprint ? "no" : "yes";
+    };
     const source = { schema, what: "the value of the awakeable", place, wasOther };
     return (result) => this.#read(source, result, (bytes) => subjectOf(`awakeable ${index}`, bytes));
+  }
+
+  /** Returns the reader for the result of a step. The step has taken effect, so a rejected result pauses the invocation. */
+  step(name: string, completionId: number, place: ValuePlace, schema: StandardSchema): Reader<unknown> {
+    const session = this.#session;
+    const what = `the result of step ${JSON.stringify(name)}`;
+    return (result) => {
+      const decode = (): unknown => session.values.reader(place)(result);
+      if (result.kind === "failure") return decode();
+      const refused: StoredValue["refused"] = (issues) => {
+        // The cleanup must be able to continue with the recorded value.
+        if (session.isCancelAhead || session.isCancelBehind) return { value: decode() };
+        const detail = describeIssues(issues);
+        const message = `${what} does not match its output schema: ${detail}. Change the schema to accept the recorded result, and resume the invocation.`;
+        session.notes.misfit ??= { what, detail, message };
+        session.failWith(markIncompatible(new PauseError(message)));
+        throw new AttemptOver();
+      };
+      const bytes = result.kind === "value" ? result.value : new Uint8Array(0);
+      const subject = subjectOf(`result of step ${completionId}`, bytes);
+      return readThroughSchema(session, {
+        schema,
+        what,
+        place,
+        bytes,
+        decode,
+        refused,
+        subject,
+        isAwaited: true,
+      });
+    };
   }
 
   promise(name: string, place: ValuePlace, schema: StandardSchema, all: SchemaRecord): CheckedPromise {
@@ -66,6 +105,7 @@ export class CheckedWaits {
     const wasOther = () => {
       const { acceptedBy, isCodeReplaced } = session.start;
       if (isCodeReplaced !== true) return "no";
+      if (!traitsOf(schema).isDescribed) return "maybe";
       return (acceptedBy?.promises ?? "") === "" || acceptedBy?.promises === promisesFingerprint(all)
         ? "maybe"
         : "yes";
@@ -124,7 +164,11 @@ export class CheckedWaits {
     });
   }
 
-  #refuse({ what, wasOther }: Source, issues: readonly StandardIssue[], value: unknown): TerminalError {
+  #refuse(
+    { what, wasOther, isOffer }: Source,
+    issues: readonly StandardIssue[],
+    value: unknown,
+  ): TerminalError {
     const session = this.#session;
     if (!session.notes.isReplaying || session.isCancelAhead) {
       const answer = wasOther();
@@ -135,6 +179,7 @@ export class CheckedWaits {
     }
     // Earlier SDKs recorded no note, so only the replay can show whether the original schema also rejected the value.
     if (session.notes.isReplaying) session.notes.suspicion = misfitOf(session, what, issues);
+    else if (isOffer !== true) session.notes.rejected?.push({ what, detail: describeIssues(issues) });
     const message = `${what} does not fit its schema: ${describeIssues(issues)}`;
     return new TerminalError(message, { status: 400, code: "payload-invalid" });
   }

@@ -19,20 +19,29 @@ export function isBatch(events: readonly EventHeader[] | undefined): boolean {
 
 /** Returns the payload, or an array of payloads if the handler takes batches. */
 export function decodeEvents(
-  { environment: { codec }, start }: Session,
+  session: Session,
   takesBatches: boolean,
   events: readonly EventHeader[],
   input: Uint8Array,
 ): unknown {
   if (isBatch(events) && !takesBatches)
     throw new PauseError("the input is a batch of events, but the handler no longer has the option batch");
+  const payloads = payloadDecoders(session, events, input).map((decode) => decode());
+  return takesBatches ? payloads : payloads[0];
+}
+
+/** Returns a function for each event that decodes its payload. */
+export function payloadDecoders(
+  { environment: { codec }, start }: Session,
+  events: readonly EventHeader[],
+  input: Uint8Array,
+): Array<() => unknown> {
   const lengths = events.map(([, , , bytes = 0]) => bytes);
   const values = isBatch(events) ? (splitBatch(input, lengths) ?? splitEdited(input)) : [input];
-  const payloads = values.map((value, index) => {
+  return values.map((value, index) => () => {
     const [name = "", key = ""] = events[index] ?? events.at(-1) ?? [];
     return codec.decode(value, { kind: "event", name, key, ...scopeOf(start) });
   });
-  return takesBatches ? payloads : payloads[0];
 }
 
 /** Splits a batch that an operator has edited for a restart, or from which an export has omitted fields. */

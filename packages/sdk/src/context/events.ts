@@ -2,9 +2,12 @@
 import {
   decodeReceivedEvent,
   eventProblem,
+  expiredEventPosition,
+  isFirstWarning,
   MessageType,
   type Duration,
   type NotificationResult,
+  type Result,
 } from "@holdfast/protocol";
 
 import { milliseconds } from "../definition/durations.ts";
@@ -15,6 +18,7 @@ import type { Entry } from "../replay/commands.ts";
 import type { Operation } from "../replay/operations.ts";
 import { checkOptionNames, warnOfSharedKey } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
+import { describeIssues, type StandardSchema } from "../standard-schema.ts";
 import type { EmitOptions, WaitForOptions } from "../stream-types.ts";
 import { optionalText, textFrom } from "./arguments.ts";
 import { scopeFrom } from "./call-address.ts";
@@ -28,7 +32,7 @@ export function emitEvent(
   options: EmitOptions | undefined,
   entry: Entry,
 ): void {
-  const { name, keyOf } = requireEvent(given, "ctx.emit");
+  const { name, keyOf, schema } = requireEvent(given, "ctx.emit");
   checkOptionNames(session, options, EMIT_OPTIONS, "ctx.emit");
   const chosen = optionalText(options?.key, "The option key");
   const key =
@@ -38,13 +42,41 @@ export function emitEvent(
   const id = optionalText(rawId, "The option id");
   warnOfSharedKey(session, rawId, "ctx.emit");
   const scope = scopeFrom(session.start, options);
-  const value = session.values.encode(payload, `event "${name}"`, { kind: "event", name, key, ...scope });
+  const place = { kind: "event", name, key, ...scope } as const;
+  const value = session.values.encode(payload, `event "${name}"`, place);
   const problem = eventProblem({ name, key, id }, value.length);
   if (problem !== undefined) throw new UsageError(`${problem}.`);
+  if (schema !== undefined && !session.notes.isReplaying)
+    void warnOfInvalidPayload(session, name, schema, () => session.values.decode(value, place));
   session.issue(
     { type: MessageType.EmitEvent, event: name, key, scope: scope.scope ?? "", id: id ?? "", value },
     entry,
   );
+}
+
+/**
+ * Only warns, because `ctx.emit` is synchronous and a schema need not be, and because a stricter schema must not change a replay.
+ * The schema gets a copy, which it may modify.
+ */
+async function warnOfInvalidPayload(
+  session: Session,
+  name: string,
+  schema: StandardSchema,
+  copy: () => unknown,
+): Promise<void> {
+  try {
+    const { issues } = await session.notes.validate(schema, copy());
+    const { service, handler } = session.start;
+    if (
+      issues !== undefined &&
+      isFirstWarning(session.environment.log, `${service}/${handler} emits ${name}`)
+    )
+      session.warn(
+        `ctx.emit: the payload of "${name}" does not match its schema, so its recipients will fail: ${describeIssues(issues)}`,
+      );
+  } catch {
+    // A schema that throws has not rejected the payload. The recipients run it again.
+  }
 }
 
 /** The events of one name, key and scope. */
@@ -130,15 +162,35 @@ export class EventWaits {
     const { label, address, after, lookBackMs } = topic;
     if (!namedSignals.needs(label)) return;
     const build = (completionId: number) =>
-      ({ type: MessageType.RequestEvent, ...address, after, lookBackMs, completionId }) as const;
+      ({
+        type: MessageType.RequestEvent,
+        ...address,
+        after,
+        lookBackMs,
+        completionId,
+        reportsExpiry: true,
+      }) as const;
     const receive = (result: NotificationResult): void => {
-      if (result.kind !== "value") return;
-      const { position, value } = decodeReceivedEvent(result.value);
-      topic.after = position;
-      namedSignals.deliver(label, { result: { kind: "value", value }, toNewest: true });
+      const received = receivedOf(result);
+      if (received === undefined) return;
+      topic.after = received.position;
+      namedSignals.deliver(label, { result: received.result, toNewest: true });
       this.#request(topic, entry);
     };
     topic.request = this.#session.request("event request", label, build, receive, entry);
     namedSignals.requests.set(label, topic.request.awaits);
   }
+}
+
+/** Returns what a wait receives: the event's payload, or the failure that reports its expiry. */
+function receivedOf(
+  result: NotificationResult,
+): { readonly position: number; readonly result: Result } | undefined {
+  if (result.kind === "value") {
+    const { position, value } = decodeReceivedEvent(result.value);
+    return { position, result: { kind: "value", value } };
+  }
+  if (result.kind !== "failure") return undefined;
+  const position = expiredEventPosition(result.failure);
+  return position === undefined ? undefined : { position, result };
 }

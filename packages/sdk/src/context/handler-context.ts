@@ -1,5 +1,6 @@
 /** Implements `ctx` for all kinds of handlers. The interfaces in `context.ts` expose only the methods that each kind may use. */
 import {
+  CLOCK_STEP,
   FIRST_AWAKEABLE_SIGNAL,
   formatAwakeableId,
   EVENTS_HEADER,
@@ -32,7 +33,7 @@ import type {
 } from "../context.ts";
 import type { DefinedHandler } from "../definition/definition.ts";
 import { waitMs } from "../definition/durations.ts";
-import { RUN_OPTIONS, CALL_OPTIONS, SEND_OPTIONS, WAIT_FOR_OPTIONS } from "../definition/option-names.ts";
+import { CALL_OPTIONS, SEND_OPTIONS, WAIT_FOR_OPTIONS } from "../definition/option-names.ts";
 import { UsageError } from "../errors.ts";
 import { cleanupView } from "../replay/cleanup-view.ts";
 import { warnOfUnprotectedCleanup } from "../replay/development-warnings.ts";
@@ -50,7 +51,6 @@ import {
   optionalText,
   refuseStep,
   requireReference,
-  stepOptionsFrom,
   textFrom,
 } from "./arguments.ts";
 import { addressOf, requireFlow } from "./call-address.ts";
@@ -60,8 +60,9 @@ import { emitEvent, EventWaits } from "./events.ts";
 import { HandlerLog } from "./log.ts";
 import { DurableNamedPromise } from "./named-promise.ts";
 import { race } from "./race.ts";
-import { SeededRandom } from "./random.ts";
+import { SeededRandom, valueNameIn } from "./random.ts";
 import { withRecordedDurations } from "./recorded-durations.ts";
+import { runOptionsFrom } from "./run-options.ts";
 import { SinceAnswers } from "./since.ts";
 import { StateOfKey } from "./state.ts";
 import { rawInputOf } from "./stored-input.ts";
@@ -117,8 +118,6 @@ export class HandlerContext implements Context {
     this.#input = input;
     this.#waits = new Waits(session);
     this.#nextSignal = session.start.firstAwakeable ?? FIRST_AWAKEABLE_SIGNAL;
-    if (root === undefined && handler.since.length > 0)
-      this.#since = new SinceAnswers(session, handler.since);
   }
 
   static {
@@ -210,7 +209,7 @@ export class HandlerContext implements Context {
     const session = this.#session;
     const now = (): Promise<number> => {
       session.assertOutsideStep("ctx.date.now");
-      return session.run("now", session.environment.now, undefined, now) as Promise<number>;
+      return session.run(CLOCK_STEP, session.environment.now, { role: "clock" }, now) as Promise<number>;
     };
     return { now };
   }
@@ -223,18 +222,12 @@ export class HandlerContext implements Context {
     enter(this, "ctx.run");
     const stepName = optionalText(name, "The name passed to ctx.run", 'ctx.run("name", fn)') ?? "";
     if (typeof step !== "function") refuseStep(stepName, step);
-    checkOptionNames(this.#session, options, RUN_OPTIONS, "ctx.run");
-    const given = withRecordedDurations(this.#session, options as RunOptions<unknown> | undefined);
-    const known = given === undefined ? undefined : stepOptionsFrom(given);
-    this.#session.environment.onStep?.(stepName, step);
-    const { stepInterceptors } = this.#session;
-    const run = stepInterceptors?.wrap(stepName, step) ?? step;
-    return this.#session.run(
-      stepName,
-      run,
-      stepInterceptors?.wrapUndo(stepName, known) ?? known,
-      this.run,
-    ) as Promise<Output>;
+    const known =
+      options === undefined
+        ? undefined
+        : runOptionsFrom(this.#session, stepName, options as RunOptions<unknown>, () => this.#checks());
+    const run = this.#session.stepInterceptors?.wrap(stepName, step) ?? step;
+    return this.#session.run(stepName, run, known, this.run) as Promise<Output>;
   }
 
   sleep(duration: Duration, name?: string): Promise<void> {
@@ -419,8 +412,9 @@ export class HandlerContext implements Context {
     return race(enter(this, "ctx.race"), items, options, this.race) as Promise<never>;
   }
 
-  awakeable<Value = unknown>(schema?: StandardSchema): Awakeable<Value> {
-    enter(this, "ctx.awakeable").positions.count("awakeable", this.awakeable);
+  awakeable<Value = unknown>(first?: string | StandardSchema, second?: StandardSchema): Awakeable<Value> {
+    const [name, schema] = typeof first === "string" ? [first.toWellFormed(), second] : [undefined, first];
+    enter(this, "ctx.awakeable").positions.count("awakeable", name);
     const index = this.#root.#nextSignal;
     this.#root.#nextSignal += 1;
     const id = formatAwakeableId(this.invocationId, index);
@@ -498,17 +492,17 @@ export class HandlerContext implements Context {
 
   since(name: string): boolean {
     enter(this, "ctx.since");
-    this.#root.#since ??= new SinceAnswers(this.#root.#session, []);
+    this.#root.#since ??= new SinceAnswers(this.#root.#session);
     return this.#root.#since.answer(textFrom(name, "The name passed to ctx.since"));
   }
 
-  random(): number {
-    enter(this, "ctx.random").positions.count("random", this.random);
+  random(...args: readonly unknown[]): number {
+    enter(this, "ctx.random").positions.count("random", valueNameIn(args));
     return this.#seeded().next();
   }
 
-  uuid(): string {
-    enter(this, "ctx.uuid").positions.count("uuid", this.uuid);
+  uuid(...args: readonly unknown[]): string {
+    enter(this, "ctx.uuid").positions.count("uuid", valueNameIn(args));
     return this.#seeded().uuid();
   }
 

@@ -257,7 +257,8 @@ class Reading {
   }
 
   #isOtherThan(note: SchemaNote): boolean {
-    return note.schema.split("@")[0] !== this.#traits.fingerprint;
+    // Two unknown structures cannot be compared. The notes of older SDKs have a hash of source text before the "@".
+    return this.#traits.isDescribed ? note.schema !== this.#fingerprint : !note.schema.includes("@");
   }
 
   #keep(recorded: unknown, objection: string): unknown {

@@ -1,16 +1,16 @@
 /**
- * Implements `ctx.since`. The result is false if there is evidence that earlier code ran past the call site, and true
+ * Implements `ctx.since`. The result is false if earlier code may have run past the call site, and true
  * otherwise. The result is stored as a note rather than a command, so code that no longer makes the call still matches the
  * journal.
  *
- * A crash can lose a note, along with everything that the attempt sent after it. A missing note therefore counts as evidence
- * only if the note would be in the journal by now had the earlier code contained the call. There are two kinds of evidence:
+ * A crash can lose a note, along with everything that the attempt sent after it. Without a note, the result is false in two
+ * cases:
  *
  * - The journal has a command that the handler has not issued yet, or a suspension after the call site.
- * - An earlier attempt received the results that precede the call site, but did not record the change name.
- *   (When a handler starts, it records the change names that appear in its own source.)
+ * - An earlier attempt received the results that precede the call site, and may have run other code. A "known" note from an
+ *   older SDK shows that this code contained the call, and makes the result true.
  */
-import { sinceSubject, type SinceState } from "@holdfast/protocol";
+import { mayFollowOtherCode, sinceSubject } from "@holdfast/protocol";
 
 import { UsageError } from "../errors.ts";
 import type { Session } from "../replay/session.ts";
@@ -19,14 +19,9 @@ const NAME_LENGTH_MAX = 200;
 
 export class SinceAnswers {
   readonly #session: Session;
-  /** The names in the handler's source that no earlier attempt has recorded. */
-  readonly #new: ReadonlySet<string>;
 
-  /** `names` are the names that appear in the handler's source. */
-  constructor(session: Session, names: readonly string[]) {
+  constructor(session: Session) {
     this.#session = session;
-    this.#new = new Set(names.filter((name) => this.#stateOf(name) === undefined));
-    for (const name of this.#new) this.#note(name, "known");
   }
 
   answer(name: string): boolean {
@@ -51,8 +46,11 @@ export class SinceAnswers {
     const wasPast =
       session.peekRecorded() !== undefined ||
       session.isWithin(session.start.passedEntries) ||
-      (this.#new.has(name) && session.isWithin(session.start.givenEntries));
-    this.#note(name, wasPast ? "false" : "true");
+      (this.#stateOf(name) !== "known" &&
+        mayFollowOtherCode(session.start) &&
+        session.isWithin(session.start.givenEntries));
+    // If a crash loses the note, true can become false. Steps must therefore wait until a true result is durable.
+    session.notes.add({ subject: sinceSubject(name), schema: String(!wasPast) }, { kind: "void" }, !wasPast);
     // Flush immediately, because the session does not send pending notes before an output.
     session.notes.flush();
     return !wasPast;
@@ -60,9 +58,5 @@ export class SinceAnswers {
 
   #stateOf(name: string): string | undefined {
     return this.#session.notes.get(sinceSubject(name))?.note.schema;
-  }
-
-  #note(name: string, state: SinceState): void {
-    this.#session.notes.add({ subject: sinceSubject(name), schema: state }, { kind: "void" }, false);
   }
 }

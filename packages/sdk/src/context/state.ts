@@ -66,10 +66,10 @@ export class StateOfKey implements OpenState {
     const key = textFrom(name, "The name passed to ctx.state.set");
     const bytes = session.values.encode(value, `state ${JSON.stringify(key)}`, session.values.state(key));
     const isReplay = session.peekRecorded() !== undefined;
-    if (session.issue({ type: MessageType.SetState, key, value: bytes }, this.set) === undefined) return;
-    // Do not cache a replayed write. The state sent with this attempt already includes it, and other handlers may have
+    const issued = session.issue({ type: MessageType.SetState, key, value: bytes }, this.set);
+    // Do not cache a replayed or kept write. The state sent with this attempt already includes it, and other handlers may have
     // overwritten it since.
-    if (!isReplay) this.#cache.known.set(key, bytes);
+    if (issued !== undefined && !isReplay && issued.isKept !== true) this.#cache.known.set(key, bytes);
   }
 
   clear(name: string): void {
@@ -77,8 +77,8 @@ export class StateOfKey implements OpenState {
     session.assertOutsideStep("ctx.state.clear");
     const key = textFrom(name, "The name passed to ctx.state.clear");
     const isReplay = session.peekRecorded() !== undefined;
-    if (session.issue({ type: MessageType.ClearState, key }, this.clear) === undefined) return;
-    if (!isReplay) this.#cache.known.set(key, undefined);
+    const issued = session.issue({ type: MessageType.ClearState, key }, this.clear);
+    if (issued !== undefined && !isReplay && issued.isKept !== true) this.#cache.known.set(key, undefined);
   }
 
   clearAll(): void {

@@ -15,8 +15,15 @@ export function handlerStream(session: Session, name: string, options?: StreamOp
   const address = streamAddress(session.start, name, options);
   const encode = itemEncoder(session.values, address);
   const write = (item: unknown): void => {
-    session.assertOutsideStep("ctx.stream", INSIDE_STEP);
-    session.issue({ type: MessageType.WriteStream, ...address, items: [encode(item)] }, write);
+    let bytes: Uint8Array;
+    try {
+      session.assertOutsideStep("ctx.stream", INSIDE_STEP);
+      bytes = encode(item);
+    } catch (error) {
+      // The caller may be an event listener, where an exception would end the process. It may belong to any running step.
+      return session.failWith(error, true);
+    }
+    session.issue({ type: MessageType.WriteStream, ...address, items: [bytes] }, write);
   };
   return { write };
 }

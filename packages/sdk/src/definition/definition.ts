@@ -21,6 +21,7 @@ import type { SchemaRecord, StandardSchema } from "../standard-schema.ts";
 import { certainSchemaOf } from "./certain-schema.ts";
 import { eventsIn, subscriptionOf, type BatchOptions, type Subscription } from "./event.ts";
 import { failureManifest } from "./failure-options.ts";
+import { formerNamesOf } from "./former-names.ts";
 import type { AnyHandler, AnySharedHandler, HandlerSchedule } from "./handler.ts";
 import { jsonSchemaOf } from "./json-schema.ts";
 import { HANDLER_OPTIONS } from "./option-names.ts";
@@ -28,7 +29,6 @@ import { manifestOptions, type ExecutionOptions } from "./options.ts";
 import { isRaw } from "./raw.ts";
 import { requireSchema } from "./require-schema.ts";
 import { fingerprintOf, traitsOf } from "./schema-traits.ts";
-import { sinceNamesIn } from "./since-names.ts";
 import { tagPathsOf, type TagsFunction } from "./tag-paths.ts";
 import { checkWebhookOptions, webhookManifest, type WebhookOptions } from "./webhook-options.ts";
 
@@ -57,8 +57,6 @@ export interface DefinedHandler {
   readonly cancelOn: readonly string[];
   /** The durable promises of the handler's workflow. */
   readonly promises: SchemaRecord | undefined;
-  /** The names that the handler's own source passes to `ctx.since`. */
-  readonly since: readonly string[];
   readonly run: (context: never, input: never) => unknown;
 }
 
@@ -141,7 +139,6 @@ export function defineHandler(
     subscription,
     cancelOn,
     promises: place.promises,
-    since: sinceNamesIn(called),
     run: called,
   };
 }
@@ -219,6 +216,26 @@ export function definitionsIn(servables: readonly Servable[]): readonly Definiti
   return [...byName.values()];
 }
 
+/** Adds the former names to definitions. */
+export function definitionsWithFormerNames(definitions: readonly Definition[]): readonly Definition[] {
+  const all = new Map(definitions.map((each) => [each.name, { ...each, handlers: new Map(each.handlers) }]));
+  for (const definition of definitions) {
+    for (const handler of definition.handlers.values()) {
+      for (const former of formerNamesOf(handler, definition)) {
+        const [service = "", name = ""] = former.split("/");
+        const owner = all.get(service) ?? {
+          ...definition,
+          name: service,
+          handlers: new Map<string, DefinedHandler>(),
+        };
+        all.set(service, owner);
+        owner.handlers.set(name, { ...handler, service, name });
+      }
+    }
+  }
+  return [...all.values()];
+}
+
 export function serviceManifest(definition: Definition): ServiceManifest {
   const { documentation, metadata } = definition.options;
   const misplaced = ["schedule", "verify", "idempotencyHeader", "on", "cancelOn", "batch"].find(
@@ -245,6 +262,7 @@ function handlerManifest(handler: DefinedHandler, service: Definition): HandlerM
   const outputSchema = jsonSchemaOf(handler.output, "output");
   const certain = certainSchemas(handler);
   const schedules = [handler.options.schedule ?? []].flat().map(declaredSchedule);
+  const renamedFrom = formerNamesOf(handler, service);
   return {
     ...webhookManifest(handler, service.options),
     ...manifestOptions(handler.options),
@@ -258,10 +276,10 @@ function handlerManifest(handler: DefinedHandler, service: Definition): HandlerM
     ...(outputSchema === undefined ? {} : { outputSchema }),
     ...(certain === undefined ? {} : { certain }),
     ...(schedules.length === 0 ? {} : { schedules }),
+    ...(renamedFrom.length === 0 ? {} : { renamedFrom }),
     ...(subscription === undefined ? {} : { on: subscription.events.map(({ name }) => name) }),
     ...(subscription?.batch === undefined ? {} : { batch: subscription.batch }),
     ...(handler.cancelOn.length === 0 ? {} : { cancelOn: handler.cancelOn }),
-    ...(handler.since.length === 0 ? {} : { since: handler.since }),
     ...(handler.tags === undefined
       ? {}
       : { tags: tagPathsOf(handler.tags, `"${handler.service}/${handler.name}"`) }),

@@ -74,7 +74,11 @@ export interface BatchHandlerSpec<On extends EventRef> extends ExecutionOptions 
  * A handler's schedule, shown to operators as "service/handler". If a handler has several, each needs a `name` and is shown
  * as "service/handler/name".
  */
-export type HandlerSchedule<Input = unknown> = ScheduleOptions<Input> & { readonly name?: string };
+export type HandlerSchedule<Input = unknown> = ScheduleOptions<Input> & {
+  readonly name?: string;
+  /** The full former name, such as "reports/send/eu". The schedule keeps its history, its pause and its overrides. */
+  readonly renamedFrom?: string | readonly string[];
+};
 
 /** A function that can be used as a handler, parameterized by the context it requires. */
 // oxlint-disable-next-line typescript/no-explicit-any -- a narrower type would reject handlers or lose their input types

@@ -32,7 +32,9 @@ export const SERVICE_OPTIONS: OptionNames<ExecutionOptions> = {
   timeout: true,
   onFailure: true,
   cancellation: true,
+  undoIfUnknown: true,
   warnings: true,
+  renamedFrom: true,
   documentation: true,
   metadata: true,
 };
@@ -50,6 +52,7 @@ export const HANDLER_OPTIONS: OptionNames<
   batch: BATCH,
   verify: true,
   idempotencyHeader: true,
+  responseType: true,
 };
 
 export const RUN_OPTIONS: OptionNames<RunOptions<unknown>> = {
@@ -57,6 +60,10 @@ export const RUN_OPTIONS: OptionNames<RunOptions<unknown>> = {
   timeout: true,
   stopTimeout: true,
   undo: UNDO,
+  undoIfUnknown: true,
+  repeatable: true,
+  atMostOnce: true,
+  output: true,
 };
 
 export const CALL_OPTIONS: OptionNames<CallOptions> = {
@@ -85,7 +92,12 @@ export const WAIT_FOR_OPTIONS: OptionNames<WaitForOptions & { timeout: unknown }
   timeout: true,
 };
 
-export const STREAM_OPTIONS: OptionNames<StreamOptions> = { scope: true, retention: true, bytesMax: true };
+export const STREAM_OPTIONS: OptionNames<StreamOptions> = {
+  scope: true,
+  retention: true,
+  bytesMax: true,
+  keepFailed: true,
+};
 
 export const LIST_READ_OPTIONS: OptionNames<ListRead> = { from: true, limit: true, last: true };
 

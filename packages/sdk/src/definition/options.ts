@@ -50,8 +50,17 @@ export interface ExecutionOptions extends FailureOptions {
    * cancelled. With "once" (the default), only the pending operations throw. In-flight invocations keep their rule.
    */
   readonly cancellation?: CancellationRule;
+  /** The default for the step option of the same name. Default false. */
+  readonly undoIfUnknown?: boolean;
   /** Set to false to turn off the warnings about races and cancellations in `holdfast dev` and the test engine. */
   readonly warnings?: boolean;
+  /**
+   * The former name of this service or handler. Its subscriptions and schedules move to the new name, and calls to the former
+   * name run this code. Keep the option while anything uses the former name, or while you may roll back.
+   *
+   * @example service("notify", { renamedFrom: "mail" }, { send })
+   */
+  readonly renamedFrom?: string | readonly string[];
   /** A description that is shown to operators and included in the OpenAPI document. */
   readonly documentation?: string;
   /** Key-value pairs that are shown to operators. */
@@ -78,6 +87,7 @@ export function manifestOptions(options: ExecutionOptions): HandlerOptions {
   const cancellation = options.cancellation ?? "once";
   if (cancellation !== "once" && cancellation !== "strict")
     throw new UsageError(`cancellation must be "strict" or "once", but is ${shown(cancellation)}.`);
+  requireFlag(options.undoIfUnknown, "undoIfUnknown");
   const retry = options.retry ?? undefined;
   const retryPolicy = retry === undefined ? undefined : manifestRetryPolicy(retry);
   return withoutUndefined({
@@ -86,6 +96,11 @@ export function manifestOptions(options: ExecutionOptions): HandlerOptions {
     retryPolicy,
     versioning: versioningOf(options.versioning ?? undefined),
   });
+}
+
+export function requireFlag(value: unknown, option: string): void {
+  if (typeof (value ?? false) !== "boolean")
+    throw new UsageError(`${option} must be true or false, but is ${shown(value)}.`);
 }
 
 function versioningOf(given: Versioning | undefined): Versioning | undefined {

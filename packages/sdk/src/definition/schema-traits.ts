@@ -7,9 +7,9 @@ import type { StandardIssue, StandardSchema } from "../standard-schema.ts";
 import { jsonSchemaOf } from "./json-schema.ts";
 
 export interface SchemaTraits {
-  /** A hash of the structure or, if the structure is unknown, of the source of `validate`. */
+  /** A hash of the structure. All schemas with an unknown structure have the same fingerprint. */
   readonly fingerprint: string;
-  /** False if the structure is unknown. In that case two different schemas can have the same fingerprint. */
+  /** False if the structure is unknown. */
   readonly isDescribed: boolean;
   /** False if the schema definitely calls no user function, except to compute a default. */
   readonly callsUser: boolean;
@@ -70,7 +70,7 @@ function readTraits(schema: StandardSchema): SchemaTraits {
   const structure = structureOf(schema);
   const isZod = structure !== undefined && "_zod" in schema;
   return {
-    fingerprint: fingerprintOf(structure ?? String(schema["~standard"].validate)),
+    fingerprint: fingerprintOf(structure ?? "unknown"),
     isDescribed: structure !== undefined,
     callsUser: !isZod || CALLS_USER.test(structure),
     hasDefaults: !isZod || HAS_DEFAULTS.test(structure),

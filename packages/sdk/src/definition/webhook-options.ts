@@ -2,6 +2,8 @@
 import {
   DAY,
   HEADER_NAME,
+  isResponseType,
+  warnOfUnknownOptions,
   type HandlerKind,
   type HandlerManifest,
   type Verification,
@@ -13,7 +15,9 @@ import type { ExecutionOptions } from "./options.ts";
 export interface WebhookRequest {
   /** The exact bytes of the body. */
   readonly body: Uint8Array<ArrayBuffer>;
-  /** The headers, keyed by lowercase name, without `authorization` and `cookie`. */
+  /** The path and query as the server received them, such as "/hooks/sms/send?id=1". An older server passes "". */
+  readonly url: string;
+  /** All headers, keyed by lowercase name. `authorization` is absent if it contains an ingress token. */
   readonly headers: ReadonlyMap<string, string>;
   /** The object or workflow key in the URL; "" for a plain service. */
   readonly key: string;
@@ -21,8 +25,56 @@ export interface WebhookRequest {
   readonly receivedAt: number;
 }
 
-/** Decides whether a request is genuine. If it throws, the server responds with 503, so that the provider retries. */
-export type Verifier = (request: WebhookRequest) => Verification | Promise<Verification>;
+/** Tells the server how to treat the requests that a verifier checks. */
+export interface VerifierSettings {
+  /**
+   * The headers that contain a secret. Only the verifier receives them, and no invocation stores them. Include
+   * `authorization` if the provider sends a bearer token, so that the server does not treat it as an ingress token.
+   */
+  readonly secretHeaders?: readonly string[] | undefined;
+  /**
+   * If true, the server stores a request to `/send` that cannot be verified now, responds with 202, and verifies it later. Use
+   * this for a provider that does not retry, such as GitHub. Default false.
+   */
+  readonly queue?: boolean | undefined;
+}
+
+/**
+ * Decides whether a request is genuine. It can run more than once for a request. If it throws, the server responds with 503,
+ * so that the provider retries, or queues the request.
+ */
+export type Verifier = ((request: WebhookRequest) => Verification | Promise<Verification>) & {
+  readonly settings?: VerifierSettings;
+};
+
+/**
+ * Creates a verifier that has settings. The settings of `verify` itself are retained.
+ *
+ * @throws TypeError if a setting is invalid.
+ * @example
+ * verifier({ secretHeaders: ["x-gitlab-token"] }, ({ headers }) => checkToken(headers.get("x-gitlab-token")))
+ */
+export function verifier(settings: VerifierSettings, verify: Verifier): Verifier {
+  if (typeof verify !== "function")
+    throw new TypeError("verifier requires settings and a function: verifier({ … }, (request) => …).");
+  warnOfUnknownOptions(settings, { secretHeaders: true, queue: true }, "verifier");
+  const { secretHeaders = [], queue = verify.settings?.queue ?? false } = settings;
+  if (typeof queue !== "boolean")
+    throw new TypeError("The queue option of a verifier must be true or false.");
+  if (!Array.isArray(secretHeaders) || !secretHeaders.every(isHeaderName))
+    throw new TypeError('secretHeaders must be an array of header names, such as ["x-gitlab-token"].');
+  const names = [
+    ...(verify.settings?.secretHeaders ?? []),
+    ...secretHeaders.map((name) => name.toLowerCase()),
+  ];
+  return Object.assign((request: WebhookRequest) => verify(request), {
+    settings: { secretHeaders: [...new Set(names)], queue },
+  });
+}
+
+function isHeaderName(name: unknown): name is string {
+  return typeof name === "string" && HEADER_NAME.test(name.toLowerCase());
+}
 
 export interface WebhookOptions {
   /**
@@ -34,6 +86,8 @@ export interface WebhookOptions {
   readonly verify?: Verifier;
   /** The request header that contains the idempotency key. It takes precedence over the ID that a verifier returns. */
   readonly idempotencyHeader?: string;
+  /** Sends a string result as text with this content type, such as "text/xml", instead of as JSON. Requires `verify`. */
+  readonly responseType?: string;
 }
 
 /** Providers retry a delivery for about three days, which is longer than the server's default retention. */
@@ -45,7 +99,7 @@ export function checkWebhookOptions(
   kind: HandlerKind,
   what: string,
 ): void {
-  const { verify, idempotencyHeader: header } = options;
+  const { verify, idempotencyHeader: header, responseType } = options;
   // `verify: undefined` is rejected, because it would silently disable verification. The value may be a secret, so the
   // message omits it.
   if ("verify" in options && typeof verify !== "function")
@@ -54,10 +108,18 @@ export function checkWebhookOptions(
     throw new TypeError(
       `${what} cannot have both verify and schedule, because scheduled calls are not signed.`,
     );
+  if (responseType !== undefined && (verify === undefined || !isResponseType(responseType)))
+    throw new TypeError(
+      `The responseType option of ${what} requires verify, and must be a content type, such as "text/xml".`,
+    );
   if (header === undefined) return;
-  if (typeof header !== "string" || !HEADER_NAME.test(header.toLowerCase()))
+  if (!isHeaderName(header))
     throw new TypeError(
       `The idempotencyHeader option of ${what} must be a header name, such as "webhook-id".`,
+    );
+  if (verify?.settings?.secretHeaders?.includes(header.toLowerCase()) === true)
+    throw new TypeError(
+      `The idempotencyHeader of ${what} cannot be a secret header, because its value is stored.`,
     );
   if (kind === "run" && verify === undefined)
     throw new TypeError(
@@ -69,12 +131,20 @@ export function webhookManifest(
   { kind, options }: { readonly kind: HandlerKind; readonly options: WebhookOptions },
   service: ExecutionOptions,
 ): Partial<HandlerManifest> {
-  const { verify, idempotencyHeader } = options;
+  const { verify, idempotencyHeader, responseType } = options;
   const header =
     idempotencyHeader === undefined ? {} : { idempotencyHeader: idempotencyHeader.toLowerCase() };
   if (verify === undefined) return header;
   const retention = kind === "run" ? "workflowRetention" : "idempotencyRetention";
   const kept =
     (service[retention] ?? undefined) === undefined ? { [`${retention}Ms`]: DELIVERY_RETENTION_MS } : {};
-  return { ...header, ...kept, verifies: true };
+  const { secretHeaders = [], queue } = verify.settings ?? {};
+  return {
+    ...header,
+    ...kept,
+    verifies: true,
+    ...(responseType !== undefined && { responseType }),
+    ...(secretHeaders.length > 0 && { secretHeaders }),
+    ...(queue === true && { queuesUnverified: true }),
+  };
 }

@@ -1,5 +1,12 @@
 /** Describes an error that ends a replay check, and determines the verdict when there is no baseline. */
-import { GUARD_ERROR, INPUT_REFUSED, shortText, type ErrorMessage, type Objection } from "@holdfast/protocol";
+import {
+  GUARD_ERROR,
+  INPUT_REFUSED,
+  SCHEMA_EDIT,
+  shortText,
+  type ErrorMessage,
+  type Objection,
+} from "@holdfast/protocol";
 
 import { isError, isPauseError, readable, terminalErrorOf, textOf } from "../errors.ts";
 import { messageOf, stackOf, userFrameOf } from "../replay/failure.ts";
@@ -20,8 +27,6 @@ export interface Failed {
 const MESSAGE_LENGTH_MAX = 1_000;
 /** The names of errors that indicate a programming mistake, which a retry cannot fix. */
 const MISTAKES: ReadonlySet<string> = new Set(["TypeError", "ReferenceError", "RangeError", "SyntaxError"]);
-const SCHEMA_EDIT =
-  "Change the schema to also accept the old format: make new fields optional, and keep a field's old type in a union";
 
 /** Describes an error that the handler threw. */
 export function failureOfError(thrown: unknown): Failed {

@@ -12,17 +12,11 @@ import {
   type OutlookFailure,
 } from "@holdfast/protocol";
 
-import { signedMs } from "../definition/durations.ts";
-import { withoutComments } from "../definition/since-names.ts";
-import { NO_SOURCE } from "../replay/call-labels.ts";
 import type { Operation } from "../replay/operations.ts";
-import { errorBlockOf } from "./catch-blocks.ts";
 import { shown } from "./objections.ts";
 import type { ObservedSession } from "./observed-session.ts";
 import type { SimulatedEngine } from "./simulated-engine.ts";
 
-const SIGNAL_CALL = /\.signal\s*\(\s*(["'`])(.*?)\1/g;
-const UNNAMED_SLEEP = /(?:\.sleep\s*\(|\btimeout\s*:)\s*(["'`])([^"'`]*)\1(?!\s*,\s*["'`])/g;
 /** Allows for the delay between issuing a sleep command and recording it. */
 const TOLERANCE_MS = 2_000;
 
@@ -35,8 +29,9 @@ export class LookAheadRun {
   readonly #engine: SimulatedEngine;
   readonly #journal: readonly EngineMessage[];
   readonly #waits = new Set<string>();
-  /** The durations of new unnamed sleeps. */
-  readonly #durations = new Set<number | undefined>();
+  #hasNewUnnamedSleep = false;
+  /** The completion ids of the timers that limit a wait which was already pending. */
+  readonly #keptTimeouts = new Set<number>();
   #current: readonly string[] | undefined = undefined;
   #hasTimedOut = false;
   #hasNewStep = false;
@@ -51,8 +46,7 @@ export class LookAheadRun {
 
   /** Call for each command that is not in the journal. */
   accept(command: Command): void {
-    if (command.type === MessageType.Sleep && command.name === undefined)
-      this.#durations.add(command.afterMs);
+    if (command.type === MessageType.Sleep && command.name === undefined) this.#hasNewUnnamedSleep = true;
     if (command.type !== MessageType.Run) this.#engine.accept(command);
     else if (this.#session.isReadingClock && !this.#engine.isExhausted) {
       const { values } = this.#session;
@@ -67,6 +61,7 @@ export class LookAheadRun {
   wake(): boolean {
     const awaited = this.#awaited();
     const waits = this.#noteWaits(awaited);
+    if (this.#current === undefined) this.#findKeptTimeouts(awaited);
     this.#current ??= waits;
     const sleeps = awaited.filter(({ kind }) => kind === "sleep");
     if (sleeps.length === 0 || this.#hasNewStep || this.#hasOpenStep || this.#engine.lacksData) return false;
@@ -80,22 +75,30 @@ export class LookAheadRun {
     return true;
   }
 
+  #findKeptTimeouts(awaited: readonly Operation[]): void {
+    const { awaitedBefore } = this.#session.start;
+    const pending = awaitedBefore === undefined ? [] : waitsIn(awaitedBefore);
+    for (const operation of awaited) {
+      const timer = operation.timeout?.awaits;
+      if (timer?.kind === "completion" && this.#waitOf(operation).every((wait) => pending.includes(wait)))
+        this.#keptTimeouts.add(timer.id);
+    }
+  }
+
   /**
-   * Returns true if the replay matched a pending timer to a sleep with a different duration, although the code still
-   * contains a sleep with the recorded duration. The journal stores only a sleep's wake-up time, so the sleep is assumed to
-   * have started at the time of the last entry.
+   * Returns true if a pending unnamed timer now belongs to a sleep with a different duration, and the original sleep may
+   * still follow. Nothing that is recorded distinguishes an inserted sleep from a changed duration.
    */
-  hasDisplacedSleep(source: string): boolean {
+  hasDisplacedSleep(hasEnded: boolean): boolean {
     const { lookAhead, sinceLastEntryMs } = this.#session.start;
-    if (lookAhead === undefined) return false;
-    return this.#session.replayedSleeps.some(({ recorded, issued }) => {
-      if (!this.#engine.recordedOpen.has(recorded.completionId)) return false;
-      const duration = recorded.wakeUpAt - (lookAhead.now - sinceLastEntryMs);
-      if (isNear(issued.afterMs, duration) || isNear(issued.wakeUpAt, recorded.wakeUpAt)) return false;
-      const written = Array.from(withoutComments(source).matchAll(UNNAMED_SLEEP), ([, , text]) =>
-        signedMs(text),
-      );
-      return [...this.#durations, ...written].some((other) => isNear(other, duration));
+    if (lookAhead === undefined || (hasEnded && !this.#hasNewUnnamedSleep)) return false;
+    const starts = new Map(lookAhead.sleeps);
+    return this.#session.replayedSleeps.some(({ recorded: { completionId, wakeUpAt }, issued }) => {
+      if (!this.#engine.recordedOpen.has(completionId) || this.#keptTimeouts.has(completionId)) return false;
+      // An older server reports only the time of the last entry.
+      const startedAt = starts.get(completionId) ?? lookAhead.now - sinceLastEntryMs;
+      const hasSameEnd = isNear(issued.wakeUpAt, Math.max(wakeUpAt, lookAhead.now));
+      return !hasSameEnd && !isNear(issued.afterMs, wakeUpAt - startedAt);
     });
   }
 
@@ -118,15 +121,15 @@ export class LookAheadRun {
       const request = this.#session.namedSignals.requests.get(name);
       return request?.kind === "completion" && this.#engine.recordedOpen.has(request.id)
         ? []
-        : [`event:${name}`];
+        : [eventWait(name)];
     }
     if (awaits.kind === "named signal") return [signalWait(name)];
     if (awaits.kind === "signal") return [awakeableWait(awaits.index)];
     return kind === "promise" && !this.#engine.recordedOpen.has(awaits.id) ? [`promise:${name}`] : [];
   }
 
-  /** Call once, after the attempt has ended. `source` is the source of the handler function. */
-  outlook(hasReturned: boolean, thrown: Thrown | undefined, source: string): Outlook {
+  /** Call once, after the attempt has ended. */
+  outlook(hasReturned: boolean, thrown: Thrown | undefined): Outlook {
     const { attempt, awaitedBefore } = this.#session.start;
     const hasEnded = hasReturned || thrown !== undefined;
     const awaited = hasEnded ? [] : this.#awaited();
@@ -135,10 +138,10 @@ export class LookAheadRun {
     const isBlocked =
       isAtStep || awaited.some(({ kind, awaits }) => kind !== "promise" && awaits.kind === "completion");
     const isCutShort = this.#engine.isAtLimit || awaited.some(({ kind }) => kind !== "sleep");
-    const named = Array.from(withoutComments(source).matchAll(SIGNAL_CALL), ([, , name = ""]) =>
-      signalWait(name),
-    );
-    const waits = [...this.#waits];
+    // The current code may stay at a wait that has received a retained event here, if its SDK is older.
+    const waits = [...new Set([...this.#waits, ...this.#session.receivedEvents.map(eventWait)])];
+    const rejected = (this.#session.notes.rejected ?? []).map(({ what }) => what);
+    const { hasReadRetained, eventQueries } = this.#engine;
     const untaken = this.#untaken();
     const known = awaitedBefore === undefined ? [] : waitsIn(awaitedBefore);
     // The engine does not know what a started invocation is waiting for unless the invocation is suspended.
@@ -150,33 +153,29 @@ export class LookAheadRun {
         thrown !== undefined ||
         mayWaitUnseen ||
         untaken.length > 0 ||
+        rejected.length > 0 ||
         waits.some((wait) => !known.includes(wait)),
       hasWaited: this.#current !== undefined,
       current: attempt > 1 ? (this.#current ?? last) : [],
       waits,
-      ahead: [...new Set([...this.#session.open.flatMap((operation) => this.#waitOf(operation)), ...named])],
+      ahead: [...new Set(this.#session.open.flatMap((operation) => this.#waitOf(operation)))],
       untaken,
+      rejected,
+      hasReadRetained,
+      ...(eventQueries.length > 0 && { eventQueries }),
       ...(thrown === undefined && this.#nextWork()),
       ...(thrown && { failure: { ...thrown, timers: this.timers, followsTimeout: this.#hasTimedOut } }),
     };
   }
 
-  #nextWork(): Pick<Outlook, "detour" | "unlocatedWork"> {
-    const { firstNewSend, firstNewWork, environment, start, isCancelAhead, isCancelBehind } = this.#session;
-    const isSendInBlock = firstNewSend && errorBlockOf(firstNewSend.trace, environment.labels) === "catch";
-    const next = isSendInBlock === true ? firstNewSend : (firstNewWork ?? firstNewSend);
+  #nextWork(): Pick<Outlook, "detour" | "nextWork"> {
+    const { firstNewSend, firstNewWork, start, isCancelAhead, isCancelBehind } = this.#session;
+    const next = firstNewSend?.block === "catch" ? firstNewSend : (firstNewWork ?? firstNewSend);
     // A cancelled invocation is expected to run cleanup code.
     if (next === undefined || start.lookAhead === undefined || isCancelAhead || isCancelBehind) return {};
-    const { command, trace, method } = next;
-    const isRepeat =
-      command.type === MessageType.Run &&
-      this.timers === 0 &&
-      this.#journal.some((entry) => entry.type === MessageType.Run && entry.name === command.name);
-    const kind = errorBlockOf(trace, environment.labels) ?? (isRepeat ? "repeat" : undefined);
-    const at = shown(command);
-    // The file may be missing, or may have been edited since this process loaded it.
-    const isLocated = environment.labels.of(trace, method) !== NO_SOURCE;
-    return { ...(kind && { detour: { kind, at } }), ...(!isLocated && { unlocatedWork: at }) };
+    const { command, block: kind } = next;
+    const nextWork = [firstNewSend, firstNewWork].flatMap((work) => (work ? [shown(work.command)] : []));
+    return { nextWork, ...(kind && { detour: { kind, at: shown(command) } }) };
   }
 
   #untaken(): Outlook["untaken"] {
@@ -206,6 +205,10 @@ function isNear(a: number | undefined, b: number): boolean {
 
 function signalWait(name: string): string {
   return `signal:${name}`;
+}
+
+function eventWait(label: string): string {
+  return `event:${label}`;
 }
 
 function awakeableWait(index: number): string {

@@ -2,6 +2,7 @@ import type { EndpointManifest, Interceptor } from "@holdfast/protocol";
 
 import { serviceManifest, type Definition } from "../definition/definition.ts";
 import { checkFailureHandlers } from "../definition/failure-options.ts";
+import { manifestsWithFormerNames } from "../definition/former-names.ts";
 
 /** The SDK name and version reported in manifests. A test checks that the version matches package.json. */
 export const SDK_NAME = "holdfast-sdk-typescript/0.1.0";
@@ -21,9 +22,10 @@ export function endpointManifest(
     keepsKeys: true,
     takesPassed: true,
     takesFailures: true,
+    takesKeptCommands: true,
     judges: true,
     ...(interceptors?.[0] === undefined ? {} : { needsTrace: true }),
-    services: checkFailureHandlers(definitions.map(serviceManifest)),
+    services: checkFailureHandlers(manifestsWithFormerNames(definitions.map(serviceManifest))),
   };
 }
 

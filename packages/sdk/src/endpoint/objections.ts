@@ -4,19 +4,18 @@
  */
 import {
   MessageType,
-  UNDO_PREFIX,
+  isUndoStep,
   type Command,
   type Objection,
   type Outlook,
   type Verdict,
 } from "@holdfast/protocol";
 
-import { withoutComments } from "../definition/since-names.ts";
 import { messageOf } from "../replay/failure.ts";
 import { isSameStep, subject, verb, type Mismatch } from "../replay/mismatch.ts";
 import type { Doubt } from "../replay/positions.ts";
+import type { Misfit } from "../replay/schema-notes.ts";
 
-const STEP = /\.run\s*\(\s*(["'`])(.*?)\1/g;
 /** The maximum length of a suggested name, in characters. */
 const NAME_LENGTH_MAX = 60;
 
@@ -28,9 +27,9 @@ export const HANGS: Objection = {
 };
 
 export const LOOPS: Objection = {
-  kind: "stops",
+  kind: "cannot-tell",
   cause: "hangs",
-  reason: "the handler issues commands in a loop that never waits",
+  reason: "the handler reached the limit of new commands without waiting, and may be in an infinite loop",
 };
 
 const MOVE = "holdfast invocations move ID --unchecked";
@@ -65,46 +64,46 @@ export function doubtObjection(doubt: Doubt): NonNullable<Outlook["doubt"]> {
         "the new code removes the undo of this step, so a failure or a cancellation would leave its effect in place",
       edit: `Keep the undo until these invocations have completed. If it is no longer needed, run: ${MOVE}`,
     };
-  const unknown = { kind: "cannot-tell", cause: "other-values" } as const;
-  if (doubt.kind === "older-sdk")
-    return {
-      ...unknown,
-      reason:
-        "the handler uses ctx.uuid, ctx.random or ctx.awakeable, and the older SDK that recorded the journal did not count these calls",
-      edit: `If you have not added, removed or reordered these calls, the values are the same and you can run: ${MOVE}`,
-    };
-  const why =
-    doubt.kind === "renamed"
-      ? "their results are assigned to different names"
-      : "their source code is minified or cannot be read";
   return {
-    ...unknown,
-    reason: `two calls to ctx.${doubt.method} may have been swapped: ${why}`,
-    edit: `If their order is unchanged, the values are the same and you can run: ${MOVE}`,
+    kind: "cannot-tell",
+    cause: "other-values",
+    reason:
+      "the handler uses ctx.uuid, ctx.random or ctx.awakeable, and the older SDK that recorded the journal did not count these calls",
+    edit: `If you have not added, removed or reordered these calls, the values are the same and you can run: ${MOVE}`,
   };
 }
 
 export const LACKS_DATA: Objection = {
   kind: "cannot-tell",
   cause: "stored-data",
-  reason: "the new code reads state or a promise that was not available to the check",
-  edit: "A check receives at most 1 MiB of each key's state and promises. Older servers and exports provide none",
+  reason: "the new code reads state, a list or a promise that was not available to the check",
+  edit: "A check receives at most 1 MiB of each key's state, of its promises, and of the newest items of its lists. Older servers and exports provide none",
 };
 
 export const DISPLACED_SLEEP: Objection = {
   kind: "cannot-tell",
   cause: "other-wait",
-  reason: "a new sleep or timeout may reuse the timer of the pending sleep, which would then start over",
+  reason:
+    "a pending unnamed sleep has a different duration in the new code, so a new sleep or timeout may have taken over its timer",
   edit: `If the wait is new, guard it: if (ctx.since("…")) { the wait }. If only its duration has changed, run: ${MOVE}`,
 };
 
 export const NO_BASELINE_EDIT =
   "Repeat the check while the current code is running at its own address, with an up-to-date SDK";
 
+/** The objection for rejected values if there is no baseline. The current code might reject them too. */
+export function rejectedValues(rejected: ReadonlyArray<Omit<Misfit, "message">>): Objection {
+  return {
+    kind: "cannot-tell",
+    cause: "no-baseline",
+    reason: "a schema rejects a value that has arrived, and the current code is not available for comparison",
+    edit: NO_BASELINE_EDIT,
+    detail: rejected.map(({ what, detail }) => `${what}: ${detail}`).join("; "),
+  };
+}
+
 /** Information about the new code, in addition to its commands. */
 export interface NewCode {
-  /** The source of the handler function. */
-  readonly source: string;
   /**
    * Returns true if the invocation has already evaluated `ctx.since` with this name. The result for that name is then fixed,
    * so the name cannot guard another change.
@@ -136,7 +135,7 @@ export function mismatchObjection({ recorded, later, now, callSite }: Mismatch, 
   const { command, difference, shift } = now;
   if (shift !== undefined) {
     const edit = shift.isReordered
-      ? "Restore the order of these calls"
+      ? "Restore the order and the names of these calls"
       : `Keep the old calls for invocations that have already made them: ${newOrOld(`before-${nameOf(recorded)}`)}`;
     return {
       ...stop("other-values", `the new code ${shift.change} before ${was}`, edit),
@@ -151,24 +150,22 @@ export function mismatchObjection({ recorded, later, now, callSite }: Mismatch, 
   }
   if (command.type === MessageType.Output)
     return stop("removed", `the new code finishes before it reaches ${was}`, keep);
-  // The journal does not show what the code would do after the mismatch. If the handler's source contains the recorded step,
-  // the step still exists. If not, the step may have been removed or moved into a helper function. Only the author knows
-  // which, so suggest a fix for each case.
-  const isKept = hasStep(code.source, recorded);
-  const callsFirst = `the new code calls ${is} before ${was}`;
+  // The journal does not show what the code would do after the mismatch, so suggest a fix for each possibility.
   if (later.some((other) => isSameStep(other, command))) {
     const order = newOrOld(`${nameOf(command)}-first`);
-    return isKept
-      ? stop("moved", callsFirst, `Keep the old order for invocations that have recorded it: ${order}`)
-      : stop("removed", `the new code skips ${was} and calls ${is}`, `${keep}. If it only moved: ${order}`);
+    return stop(
+      "removed",
+      `the new code skips ${was} and calls ${is}`,
+      `${keep}. If it only moved: ${order}`,
+    );
   }
   const asked = since(nameOf(command));
   const guard = `if (${asked}) { … }`;
   const areSteps = recorded.type === MessageType.Run && command.type === MessageType.Run;
-  if (isKept || (recorded.type !== MessageType.Run && recorded.type !== command.type))
+  if (recorded.type !== MessageType.Run && recorded.type !== command.type)
     return stop(
       "inserted",
-      callsFirst,
+      `the new code calls ${is} before ${was}`,
       `If ${is} is new, skip it for invocations that are past this point: ${guard}. If the code now skips ${was}, keep it for them: ${kept}`,
     );
   const instead = areSteps
@@ -178,15 +175,9 @@ export function mismatchObjection({ recorded, later, now, callSite }: Mismatch, 
   return stop("replaced", `the new code calls ${is} instead of ${was}`, fix);
 }
 
-/** Returns true if the source calls `run` with the name of this step. */
-function hasStep(source: string, { type, name }: Command): boolean {
-  const calls = [...withoutComments(source).matchAll(STEP)];
-  return type === MessageType.Run && calls.some(([, , written]) => written === name);
-}
-
 /** Returns true for the commands that the SDK issues after a handler has finished: the output and the undo steps. */
-export function isEnding({ type, name = "" }: Command): boolean {
-  return type === MessageType.Output || (type === MessageType.Run && name.startsWith(UNDO_PREFIX));
+export function isEnding(command: Command): boolean {
+  return command.type === MessageType.Output || (command.type === MessageType.Run && isUndoStep(command));
 }
 
 /**

@@ -4,15 +4,14 @@
  */
 import { MessageType, type Command, type SleepCommand } from "@holdfast/protocol";
 
-import { traceOf, type Trace } from "../replay/call-labels.ts";
 import type { Awaited, DurablePromise, Operation, OperationKind, Reader } from "../replay/operations.ts";
 import { Session } from "../replay/session.ts";
 
-/** A command that is not in the journal, and the location where the handler issued it. */
+/** A command that is not in the journal. */
 export interface NewCommand {
   readonly command: Command;
-  readonly trace: Trace;
-  readonly method: string;
+  /** See `Environment.errorBlockOf`. */
+  readonly block: "catch" | "finally" | undefined;
 }
 
 export class ObservedSession extends Session {
@@ -20,6 +19,8 @@ export class ObservedSession extends Session {
   failure: { readonly error: unknown } | undefined = undefined;
   /** The number of signals that the handler has consumed, by name. */
   readonly signalsTaken: Map<string, number> = new Map();
+  /** The labels of the new event requests that have completed. */
+  readonly receivedEvents: string[] = [];
   /** True while `ctx.date.now()` issues its step. */
   isReadingClock = false;
   hasCalledHandler = false;
@@ -57,7 +58,12 @@ export class ObservedSession extends Session {
     read: Reader<Value>,
     entry: Parameters<Session["request"]>[4],
   ): Operation<Value> {
-    return this.#observe(super.request(kind, name, build, read, entry));
+    const isNewWait = kind === "event request" && this.peekRecorded() === undefined;
+    const noting: Reader<Value> = (result) => {
+      this.receivedEvents.push(name);
+      return read(result);
+    };
+    return this.#observe(super.request(kind, name, build, isNewWait ? noting : read, entry));
   }
 
   override issue(...[command, entry]: Parameters<Session["issue"]>): Command | undefined {
@@ -65,7 +71,7 @@ export class ObservedSession extends Session {
       command.type === MessageType.Call || (command.type === MessageType.Run && !this.isReadingClock);
     // Undo steps have no `entry`, because the SDK issues them.
     if (entry !== undefined && this.peekRecorded() === undefined && this.firstNewWork === undefined) {
-      const located = (): NewCommand => ({ command, trace: traceOf(entry), method: entry.name });
+      const located = (): NewCommand => ({ command, block: this.environment.errorBlockOf?.(entry) });
       if (isWork) this.firstNewWork = located();
       else if (command.type === MessageType.OneWayCall || command.type === MessageType.EmitEvent)
         this.firstNewSend ??= located();

@@ -17,20 +17,25 @@ import { decodeEvents, eventsOf, isBatch, schemaOfEvents } from "../context/even
 import { HandlerContext } from "../context/handler-context.ts";
 import { readThroughSchema, waitForPerson } from "../context/schema-value.ts";
 import { bypassesCodec } from "../context/stored-input.ts";
-import type { DefinedHandler, Definition } from "../definition/definition.ts";
+import {
+  definitionsWithFormerNames,
+  type DefinedHandler,
+  type Definition,
+} from "../definition/definition.ts";
 import { traitsOf } from "../definition/schema-traits.ts";
 import type { Verifier } from "../definition/webhook-options.ts";
 import { CancelledError, PauseError, TerminalError } from "../errors.ts";
 import { guardRejections } from "../replay/async-contexts.ts";
 import { CallSites } from "../replay/commands.ts";
 import type { Environment, ValuePlace } from "../replay/environment.ts";
-import { markIncompatible, messageOf } from "../replay/failure.ts";
+import { markIncompatible } from "../replay/failure.ts";
 import { InterceptedAttempt } from "../replay/interceptors/intercepted-attempt.ts";
 import { hooksOf, type Hooks } from "../replay/interceptors/interceptor-options.ts";
 import { Session, type Program } from "../replay/session.ts";
 import { scopeOf } from "../replay/stored-values.ts";
 import { describeIssues, type StandardIssue, type StandardSchema } from "../standard-schema.ts";
 import { decodeFailedInvocation, failureHeaderOf } from "./failure-input.ts";
+import { failInvalidEvents, undecodableBatchError } from "./invalid-batch.ts";
 import { OutsideWaits } from "./outside-waits.ts";
 import { reportTags } from "./report-tags.ts";
 import { warnOfRoundedInput } from "./rounded-input.ts";
@@ -45,7 +50,8 @@ export class ProgramTable {
   readonly #hooks: Hooks | undefined;
   readonly #outsideWaits = new OutsideWaits();
 
-  constructor(definitions: readonly Definition[], interceptors?: readonly Interceptor[]) {
+  constructor(served: readonly Definition[], interceptors?: readonly Interceptor[]) {
+    const definitions = definitionsWithFormerNames(served);
     this.#hooks = hooksOf(interceptors);
     guardRejections();
     for (const { name, handlers, options: defaults } of definitions) {
@@ -119,9 +125,9 @@ function programOf(
     callSites: new CallSites(),
     output: handler.output,
     cancellation: handler.options.cancellation ?? defaults.cancellation,
+    undoIfUnknown: handler.options.undoIfUnknown ?? defaults.undoIfUnknown,
     warnings: handler.options.warnings ?? defaults.warnings,
     isExclusive: handler.kind === "exclusive",
-    handler: handler.run,
     input: handler.input,
     invoke(session, input): unknown {
       if (handler.options.verify !== undefined) requireVerified(session, input);
@@ -147,7 +153,9 @@ function programOf(
         decode,
         refused: (issues) => {
           const hasBegun = session.notes.isReplaying;
-          // Failing a batch would also fail its valid events, so the invocation pauses instead.
+          if (events !== undefined && isBatch(events) && !hasBegun && !session.isCancelAhead)
+            failInvalidEvents(session, what, events, issues);
+          // Failing a whole batch could also fail valid events, so the invocation pauses instead.
           if (!hasBegun && !isBatch(events) && !mayHaveFitted(session, schema))
             return misfit(handler, issues);
           if (!session.isCancelAhead)
@@ -163,7 +171,6 @@ function programOf(
   };
 }
 
-/** `CallLabels` uses this function's name to find the end of the handler's stack. */
 function callHandler(
   session: Session,
   handler: DefinedHandler,
@@ -208,9 +215,10 @@ function decodeInput(
     if (bypassesCodec(session, handler, input)) return decodeValue(input.value);
     return decodeScheduledInput(handler, input, () => session.environment.codec.decode(input.value, place));
   } catch (cause) {
+    if (events !== undefined && isBatch(events))
+      throw undecodableBatchError(session, events, input.value, cause);
     // The decryption key may be missing only temporarily, so pause the invocation instead of failing the call.
     if (cause instanceof PauseError) throw cause;
-    if (isBatch(events)) throw new PauseError(`an event of the batch cannot be decoded: ${messageOf(cause)}`);
     throw inputError("the input cannot be decoded", cause);
   }
 }

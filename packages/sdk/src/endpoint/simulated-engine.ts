@@ -1,9 +1,11 @@
 /**
  * Simulates the engine during a look-ahead. It fires timers on a simulated clock, and completes the commands whose results
- * are known from stored data. It never invents the value of a step, signal, awakeable, promise or call. The only placeholder
- * is the id of a new callee.
+ * are known from stored data. It never invents the value of a step, signal, event, awakeable, promise or call. The only
+ * placeholder is the id of a new callee.
  */
 import {
+  eventQueryKey,
+  eventQueryOf,
   formatInvocationId,
   isNotificationType,
   MessageType,
@@ -12,10 +14,16 @@ import {
   type CompletionNotification,
   type CompletionType,
   type EngineMessage,
+  type EventLookup,
+  type EventQuery,
   type LookAhead,
   type NotificationResult,
+  type ReadListCommand,
+  type RequestEventCommand,
   type Result,
 } from "@holdfast/protocol";
+
+import { SimulatedLists } from "./simulated-lists.ts";
 
 /**
  * The maximum numbers of completions and fired timers in one look-ahead. The limits are needed because a look-ahead runs in
@@ -29,8 +37,11 @@ const ALREADY_SETTLED = { kind: "failure", failure: { code: 409, message: "alrea
 export class SimulatedEngine {
   /** The simulated time, in milliseconds since the Unix epoch. */
   now: number;
-  /** True if the code has read state or a promise that was not sent with the replay check. */
+  /** True if the code has read state, a list or a promise that was not sent with the replay check. */
   lacksData = false;
+  /** See `Outlook` for these two fields. */
+  hasReadRetained = false;
+  readonly eventQueries: EventQuery[] = [];
   /** The recorded commands that have no result yet, by completion id. */
   readonly recordedOpen: Map<number, Command> = new Map();
   /** The due times of pending timers, by completion id. */
@@ -40,6 +51,9 @@ export class SimulatedEngine {
   readonly #promiseWaits = new Map<number, string>();
   /** Completions that have not been delivered yet. */
   readonly #ready: CompletionNotification[] = [];
+  /** Both are undefined if the server is too old to send them. The look-ahead then ends at the read. */
+  readonly #events: Map<string, EventLookup> | undefined;
+  readonly #lists: SimulatedLists | undefined;
   readonly #isEnabled: boolean;
   #completions = 0;
   #timersFired = 0;
@@ -49,6 +63,8 @@ export class SimulatedEngine {
     this.now = lookAhead?.now ?? now();
     this.#isEnabled = lookAhead !== undefined;
     this.#promises = lookAhead?.promises && new Map(lookAhead.promises);
+    this.#events = lookAhead?.events && new Map(lookAhead.events.map((each) => [eventQueryKey(each), each]));
+    this.#lists = lookAhead?.lists && new SimulatedLists(lookAhead.lists);
     for (const message of journal) {
       if (!("completionId" in message)) continue;
       if (isNotificationType(message.type)) this.recordedOpen.delete(message.completionId);
@@ -84,8 +100,43 @@ export class SimulatedEngine {
         // The SDK reads state lazily only if the Start message lacks the value.
         this.lacksData = this.#isEnabled;
         break;
+      case MessageType.RequestEvent:
+        this.#requestEvent(command);
+        break;
+      case MessageType.ReadList:
+        this.#readList(command);
+        break;
+      case MessageType.AppendList:
+        this.#lists?.append(command.key, command.items);
+        break;
+      case MessageType.ClearState:
+        this.#lists?.clear(command.key);
+        break;
+      case MessageType.ClearAllState:
+        this.#lists?.clear();
+        break;
       default:
     }
+  }
+
+  #requestEvent(command: RequestEventCommand): void {
+    if (this.#events === undefined) return;
+    const lookup = this.#events.get(eventQueryKey(command));
+    if (lookup === undefined) this.eventQueries.push(eventQueryOf(command));
+    else this.#completeRead(MessageType.RequestEventCompletion, command.completionId, lookup.received);
+  }
+
+  #readList(command: ReadListCommand): void {
+    if (this.#lists === undefined || this.isExhausted) return;
+    const range = this.#lists.read(command);
+    this.lacksData ||= range === undefined;
+    this.#completeRead(MessageType.ReadListCompletion, command.completionId, range);
+  }
+
+  #completeRead(type: CompletionType, completionId: number, value: Uint8Array | undefined): void {
+    if (value === undefined) return;
+    this.hasReadRetained = true;
+    this.complete(type, completionId, { kind: "value", value });
   }
 
   #acceptPromise(

@@ -66,7 +66,7 @@ it("a replay check executes neither an in-flight step nor a new one, and logs no
   assert.equal(executed, 0);
 });
 
-it("distinguishes the kinds of change, and each suggested fix restores compatibility", async () => {
+it("suggests a fix that restores compatibility for each kind of change", async () => {
   const cases = {
     inserted: [
       async (ctx) => void [await run(ctx, "a"), await run(ctx, "x"), await ctx.run("b", never)],
@@ -91,8 +91,10 @@ it("distinguishes the kinds of change, and each suggested fix restores compatibi
       async (ctx) => void [await run(ctx, "a"), await run(ctx, ctx.since("x") ? "x" : "b")],
     ],
   };
-  for (const [cause, [changed, edit, saved]] of Object.entries(cases)) {
+  for (const [change, [changed, edit, saved]] of Object.entries(cases)) {
     const found = await verdict(changed);
+    // A replay ends at the first difference, so it cannot see whether the recorded step follows.
+    const cause = { inserted: "replaced", moved: "removed" }[change] ?? change;
     assert.deepEqual([found.kind, found.cause], ["stops", cause]);
     assert.ok(found.edit.includes(edit), found.edit);
     assert.equal((await verdict(saved)).kind, "goes-on", cause);
@@ -131,11 +133,11 @@ it("the suggested fix for a new error after a sleep protects a sleeping invocati
       verdict(guardedBy(isNew), journal, ahead),
     ),
   );
-  assert.match(conclude(changed, old.outlook, false).edit, /start the handler with const isNew = ctx\.since/);
-  assert.equal(conclude(saved, old.outlook, false).kind, "goes-on");
+  assert.match(conclude(changed, old.outlook).edit, /start the handler with const isNew = ctx\.since/);
+  assert.equal(conclude(saved, old.outlook).kind, "goes-on");
 });
 
-it("suggests fixes for both a renamed step and a new step, unless the handler's source shows which applies", async () => {
+it("suggests fixes for both a renamed step and a new step", async () => {
   const ofHelper = (ctx) =>
     ["a", "x"].reduce((last, name) => last.then(() => run(ctx, name)), Promise.resolve());
   const withOldWord = async (ctx) => {
@@ -204,7 +206,7 @@ it("terminates for a handler that hangs, and for one that loops", async () => {
   const loops = await verdict((ctx) => {
     for (;;) ctx.state.clear("x");
   }, []);
-  assert.deepEqual([loops.kind, loops.cause], ["stops", "hangs"]);
+  assert.deepEqual([loops.kind, loops.cause], ["cannot-tell", "hangs"]);
   isHanging = true;
   const hangs = await verdict(() => new Promise(() => {}));
   isHanging = false;

@@ -28,12 +28,12 @@ import {
 import type { Environment, ValueCodec } from "../replay/environment.ts";
 import { LeftExecutions } from "../replay/executions.ts";
 import { errorOf, messageOf } from "../replay/failure.ts";
+import { ListCache } from "../replay/list-cache.ts";
 import { type Mismatch } from "../replay/mismatch.ts";
 import type { Program } from "../replay/session.ts";
 import { inputOf } from "../replay/stored-values.ts";
 import { queueMicrotask } from "../replay/turns.ts";
 import { describeIssues, validate, type StandardSchema } from "../standard-schema.ts";
-import { systemScopeReader } from "./closure-scopes.ts";
 import {
   failureOfError,
   failureOfHandler,
@@ -51,17 +51,17 @@ import {
   LACKS_DATA,
   LOOPS,
   mismatchObjection,
+  rejectedValues,
   selfDeadlock,
   unconfirmedWait,
   unreadable,
 } from "./objections.ts";
 import { ObservedSession } from "./observed-session.ts";
 import { SimulatedEngine } from "./simulated-engine.ts";
-import { StepValueCollector } from "./step-values.ts";
 
 /** How long a handler may wait for something that does not come from `ctx`, in milliseconds. */
 const PATIENCE_MS = 2_000;
-/** A handler that issues more new commands than this without waiting is treated as an infinite loop. */
+/** A replay check ends if the handler issues more new commands than this without waiting. */
 const NEW_COMMANDS_MAX = 100_000;
 
 /**
@@ -95,11 +95,7 @@ export function openTrial(
 
 export interface Trial {
   readonly start: StartMessage;
-  /** `handler` is the user's function. */
-  readonly program: Program & {
-    readonly handler: (...args: never[]) => unknown;
-    readonly input: StandardSchema | undefined;
-  };
+  readonly program: Program & { readonly input: StandardSchema | undefined };
   readonly environment: Environment;
   /** The handlers of each service that the code serves. */
   readonly services: ReadonlyMap<string, ReadonlyMap<string, Trial["program"]>>;
@@ -120,7 +116,6 @@ class Replay implements EngineEnd {
   readonly #engine: SimulatedEngine;
   readonly #session: ObservedSession;
   readonly #lookAhead: LookAheadRun;
-  readonly #stepValues: StepValueCollector | undefined;
   readonly #stopTimer: () => void;
   #resolve!: (verdict: Verdict) => void;
   #mismatch: Mismatch | undefined = undefined;
@@ -137,10 +132,6 @@ class Replay implements EngineEnd {
     this.#trial = trial;
     this.#engine = new SimulatedEngine(start.lookAhead, journal, environment.now);
     const { trialTimers: timers, elapsed, codec } = environment;
-    // Do not hash step values if the codec encrypts them. The hashes pass through the server, which must learn nothing about
-    // those values.
-    const reader = codec.isRandomized === true ? () => undefined : systemScopeReader;
-    this.#stepValues = start.lookAhead && new StepValueCollector(reader, program.handler, journal);
     // Real attempts of the same invocation may be in flight in this process, so the replay check shares no state with them.
     const apart: Environment = {
       ...environment,
@@ -148,18 +139,19 @@ class Replay implements EngineEnd {
       timers,
       process: { startedAt: elapsed() },
       left: new LeftExecutions(),
+      listCache: new ListCache(),
       codec: this.#watched(codec),
       log: () => {},
       callSites: false,
       acknowledges: false,
       onMismatch: (mismatch) => (this.#mismatch ??= mismatch),
-      onStep: (name, fn) => this.#stepValues?.add(name, fn),
       wake: () => this.#failed === undefined && this.#lookAhead.wake(),
     };
     this.#stopTimer = timers.set(PATIENCE_MS, () => this.#cutOff(HANGS));
     this.#session = new ObservedSession({ ...start, stepDelays: [] }, this, apart, this.#observed(program));
     this.#lookAhead = new LookAheadRun(this.#session, this.#engine, journal);
     this.#session.sinceAnswers = this.since;
+    if (start.lookAhead !== undefined) this.#session.notes.rejected = [];
     this.#session.receive({ type: MessageType.SuspendRequest, drains: true });
     for (const message of journal) this.#session.receive(message);
   }
@@ -277,12 +269,10 @@ class Replay implements EngineEnd {
     if (message.code === JOURNAL_MISMATCH && mismatch !== undefined) {
       // If the handler has thrown, the mismatched command is only a consequence of that error.
       if (this.#failed?.isEarly === true && !isEnding(mismatch.recorded)) return this.#failed.certain;
-      const source = String(this.#trial.program.handler);
-      const renamed = "waitsFor" in mismatch.now ? this.#renamedSignal(source) : undefined;
+      const renamed = "waitsFor" in mismatch.now ? this.#renamedSignal() : undefined;
       return (
         renamed ??
         mismatchObjection(mismatch, {
-          source,
           hasMet: (name) => this.#session.notes.get(sinceSubject(name)) !== undefined,
         })
       );
@@ -297,8 +287,8 @@ class Replay implements EngineEnd {
    * Returns an objection if the new code appears to have renamed a signal. Such a replay keeps waiting for the new name, and
    * never reaches the commands that followed the original signal.
    */
-  #renamedSignal(source: string): Objection | undefined {
-    const outlook = this.#lookAhead.outlook(false, undefined, source);
+  #renamedSignal(): Objection | undefined {
+    const outlook = this.#lookAhead.outlook(false, undefined);
     const untaken = outlook.untaken.filter(([wait]) => !outlook.ahead.includes(wait));
     if (untaken.length === 0 || outlook.waits.length === 0) return undefined;
     return waitObjection({ ...outlook, untaken }, { current: [], waits: [], untaken: [] });
@@ -317,22 +307,24 @@ class Replay implements EngineEnd {
     if (failed?.isThrown === true && awaitedBefore !== undefined && this.#lookAhead.timers === 0)
       return failed.certain;
     if (failed === undefined && this.#engine.lacksData) return LACKS_DATA;
-    const source = String(this.#trial.program.handler);
-    const outlook = this.#lookAhead.outlook(hasEnded, failed?.thrown, source);
+    const outlook = this.#lookAhead.outlook(hasEnded, failed?.thrown);
     if (awaitedBefore !== undefined) {
       const waits = waitsIn(awaitedBefore);
       const objection = waitObjection(outlook, { current: waits, waits, untaken: outlook.untaken });
       if (objection !== undefined && failed?.alone.kind !== "stops") return objection;
     }
-    if (failed === undefined && this.#lookAhead.hasDisplacedSleep(source)) return DISPLACED_SLEEP;
+    if (failed === undefined && this.#lookAhead.hasDisplacedSleep(hasEnded)) return DISPLACED_SLEEP;
     let objection: Objection | undefined = failed?.alone;
+    const isCancelled = session.isCancelAhead || session.isCancelBehind;
+    const { rejected = [] } = session.notes;
+    if (rejected.length > 0 && !isCancelled && objection?.kind !== "stops")
+      objection = rejectedValues(rejected);
     // A cancelled invocation terminates regardless of what its code throws.
-    if (failed?.isThrown === true && (session.isCancelAhead || session.isCancelBehind)) objection = undefined;
+    if (failed?.isThrown === true && isCancelled) objection = undefined;
     else if (lookAhead !== undefined)
       objection ??= unconfirmedWait(outlook, awaitedBefore && waitsIn(awaitedBefore));
     const doubt = (session.positions.doubt && doubtObjection(session.positions.doubt)) ?? this.#deadlock;
-    const found = { ...(doubt && { doubt }), ...this.#stepValues?.found };
-    return { ...(objection ?? doubt ?? GOES_ON), outlook: { ...outlook, ...found } };
+    return { ...(objection ?? doubt ?? GOES_ON), outlook: { ...outlook, ...(doubt && { doubt }) } };
   }
 
   #cutOff(verdict: Verdict): void {

@@ -2,6 +2,7 @@
 import {
   MessageType,
   RECEIVED_AT_HEADER,
+  URL_HEADER,
   VERIFY_SUFFIX,
   verificationMessage,
   verificationOf,
@@ -35,7 +36,7 @@ export function openVerification(
       // The error is not sent to the server, because a custom verifier may have put a secret into it.
       const { invocationId, service, key, attempt } = start;
       const handler = start.handler.slice(0, -VERIFY_SUFFIX.length);
-      const message = `the verifier failed, so the request was rejected with 503: ${messageOf(error)}`;
+      const message = `the verifier failed, so the request was ${verify?.settings?.queue === true ? "not verified" : "rejected with 503"}: ${messageOf(error)}`;
       log({ level: "error", message, fields: undefined, invocationId, service, handler, key, attempt });
     }
     if (!isAborted) engine.receive(verificationMessage(verification));
@@ -55,9 +56,14 @@ async function run(verify: Verifier | undefined, key: string, input: InputComman
     throw new Error("the handler has no verify option. Register the deployment again.");
   const headers = new Map(input.headers);
   const receivedAt = Number(headers.get(RECEIVED_AT_HEADER));
+  const url = headers.get(URL_HEADER) ?? "";
+  // A server that sends no URL also ignores `secretHeaders`, and would store the secrets.
+  if (url === "" && (verify.settings?.secretHeaders?.length ?? 0) > 0)
+    throw new Error("the server does not support secretHeaders. Upgrade the server.");
   headers.delete(RECEIVED_AT_HEADER);
+  headers.delete(URL_HEADER);
   const result = verificationOf(
-    await verify({ body: new Uint8Array(input.value), headers, key, receivedAt }),
+    await verify({ body: new Uint8Array(input.value), url, headers, key, receivedAt }),
   );
   if (result !== undefined) return result;
   throw new Error(

@@ -46,7 +46,7 @@ test("the outcome and the cleanup follow the function of an aborted step", async
   assert.deepEqual(await orderOf("once", "timeout"), ["write", 409]);
 });
 
-test("released programs and their invocations still end at once", async () => {
+test("released programs and their invocations still end without waiting for aborted steps", async () => {
   assert.deepEqual(await orderOf("once", "request"), [409, "write"]);
   assert.deepEqual(await orderOf(undefined, "caller"), [409, "write"]);
 });

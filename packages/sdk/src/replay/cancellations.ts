@@ -19,7 +19,7 @@ import {
   type ErrorMessage,
   type Failure,
   isCommandType,
-  isUndoName,
+  isUndoStep,
   JOURNAL_MISMATCH,
   MessageType,
   type NotificationResult,
@@ -263,7 +263,7 @@ export class Cancellations {
     if (code === JOURNAL_MISMATCH && (start.isTrial === true || environment.isWatched === true))
       return undefined;
     if (this.strict !== undefined) {
-      // A stopped handler ends by itself, and an error that leaves a cleanup blocked can only be retried.
+      // `StrictRule` ends a stopped handler. An error that blocks a cleanup fails only the attempt.
       const isBlocked = this.strict.error !== undefined || (this.strict.isCleaningUp && !hasHandlerEnded);
       const hasReplayed = this.#commands.replayed >= (this.#queued[0]?.commandsBefore ?? 0);
       if (code !== JOURNAL_MISMATCH && hasReplayed && !isBlocked) return "final";
@@ -354,9 +354,8 @@ export class Cancellations {
    * The next free id would then differ, and so would the idempotency key. After a cancellation, the id of an undo step is
    * therefore derived from the step that it undoes.
    *
-   * Unless the rule is strict, the next free id is still used in two cases,
-   * because a lost undo step may already have used it: the handler threw a
-   * TerminalError before the cancellation was delivered, or an older SDK started the invocation.
+   * Unless the rule is strict, the next free id is still used in two cases, because a lost undo step may already have used it:
+   * the handler threw a TerminalError before the cancellation was delivered, or an older SDK started the invocation.
    */
   #idBeforeNewUndo(lastId: number, undoneId: number): number {
     const isDerived = this.#steps.hasBegunUndo
@@ -375,15 +374,16 @@ export class Cancellations {
   }
 
   /**
-   * Returns true if the command is an undo step. The whole name is compared, because a handler may give one of its own steps
-   * a name that starts with the undo prefix.
+   * Returns true if the command is an undo step. Older SDKs recorded no role, so the whole name is compared. A handler may
+   * have given one of its own steps a name that starts with the undo prefix.
    */
-  #isUndo({ type, undoes, name = "" }: Command): boolean {
+  #isUndo(command: Command): boolean {
+    const { type, undoes, name = "" } = command;
     if (type === MessageType.EndCalls) return true;
     if (this.strict !== undefined) return undoes !== undefined;
     return (
       type === MessageType.Run &&
-      isUndoName(name) &&
+      isUndoStep(command) &&
       this.#undoables.some((undoable) => undoNamesOf(undoable).includes(name))
     );
   }

@@ -8,14 +8,16 @@ import {
   commandDifference,
   type CommandDifference,
   type ErrorMessage,
+  hash32,
   type Header,
   type InputCommand,
   MessageType,
   type StartMessage,
+  type StepRole,
 } from "@holdfast/protocol";
 
 import type { Environment } from "./environment.ts";
-import { hash32 } from "./hash.ts";
+import { KeptCommands } from "./kept-commands.ts";
 import { isSameStep, mismatchError, type Mismatch } from "./mismatch.ts";
 import type { Positions } from "./positions.ts";
 
@@ -25,13 +27,14 @@ export type IssuedCommand = Exclude<Command, InputCommand>;
 export function runCommand(
   completionId: number,
   name: string,
+  role: StepRole,
   hasUndo: boolean,
   undoes?: number,
 ): IssuedCommand {
-  if (hasUndo) return { type: MessageType.Run, completionId, name };
+  if (hasUndo) return { type: MessageType.Run, completionId, name, role };
   return undoes === undefined
-    ? { type: MessageType.Run, completionId, name, hasNoUndo: true }
-    : { type: MessageType.Run, completionId, name, hasNoUndo: true, undoes };
+    ? { type: MessageType.Run, completionId, name, role, hasNoUndo: true }
+    : { type: MessageType.Run, completionId, name, role, hasNoUndo: true, undoes };
 }
 
 export class Commands {
@@ -45,6 +48,7 @@ export class Commands {
   cancellation: CancellationRule | undefined = undefined;
   /** The number of calls in the journal, less the results that have arrived for them. */
   pendingCalls = 0;
+  readonly kept: KeptCommands | undefined;
   readonly #start: StartMessage;
   readonly #environment: Environment;
   readonly #callSites: CallSites;
@@ -58,6 +62,7 @@ export class Commands {
   #delivered: number | undefined = 0;
 
   constructor(start: StartMessage, environment: Environment, callSites: CallSites, positions: Positions) {
+    this.kept = start.kept && new KeptCommands(start.kept);
     this.#start = start;
     this.#environment = environment;
     this.#callSites = callSites;
@@ -71,7 +76,15 @@ export class Commands {
       this.cancellation = command.cancellation;
     }
     if (command.type === MessageType.Call) this.pendingCalls += 1;
+    this.kept?.count(command);
     this.#recorded.push(command);
+  }
+
+  /** See `KeptCommands.refuseRenamed`. After a cancellation, the handler may take any path. */
+  refuseRenamed(command: Command, failures: number): Error | undefined {
+    return this.remaining === 0 && this.cancels === 0
+      ? this.kept?.refuseRenamed(command, failures)
+      : undefined;
   }
 
   /** The number of recorded commands that the code has not reissued. */
@@ -127,6 +140,7 @@ export class Commands {
     this.#delivered = undefined;
     this.#index += 1;
     if (command.type === MessageType.Call) this.pendingCalls += 1;
+    if (this.kept?.count(command) === true) (command as { isKept?: true }).isKept = true;
     if (this.cancellation !== undefined && (this.#index === 1 || command.type === MessageType.Call))
       (command as { cancellation?: CancellationRule }).cancellation = this.cancellation;
     if (delivered === undefined) (command as { isAlongside?: true }).isAlongside = true;

@@ -6,7 +6,7 @@ import { MessageType, type Command, type Result } from "@holdfast/protocol";
 
 import { amongCauses, CancelledError, readable, terminalErrorOf, type TerminalError } from "../errors.ts";
 import type { StandardSchema } from "../standard-schema.ts";
-import { withAbandonedSteps } from "./abandoned-steps.ts";
+import { withAbandonedSteps, withSkippedUndos } from "./abandoned-steps.ts";
 import { abortedExecutions, whenStopped } from "./aborted-steps.ts";
 import { cancelledAfter, storableFailureOf, type Cancellations } from "./cancellations.ts";
 import type { Commands, IssuedCommand } from "./commands.ts";
@@ -232,23 +232,26 @@ export class Ending {
         (resolve) => void (this.stopWaiting = whenStopped(this.#steps, aborted, resolve)),
       );
     if (calls !== undefined) await calls;
-    const failedUndos = await undoAll(this.undoables, this.#steps.values, (...step) => host.runUndo(...step));
-    const notUndone = [...new Set(host.strict?.failures), ...failedUndos];
+    const { failed, skipped } = await undoAll(this.undoables, this.#steps.values, (...step) =>
+      host.runUndo(...step),
+    );
+    const notUndone = [...new Set(host.strict?.failures), ...failed];
     if (notUndone.length > 0) logWarning(host, `these steps were not undone: ${notUndone.join("; ")}`);
     const cancelled = this.#cancelled;
     const failure = cancelled === undefined ? failureOf(error) : storableFailureOf(error, cancelled.reason);
     const extendsMessage = cancelled !== undefined && error instanceof CancelledError;
     // A replay can know of more results than the attempt that recorded the message.
-    const next = extendsMessage ? this.#commands.peek() : undefined;
+    const next = extendsMessage || skipped.length > 0 ? this.#commands.peek() : undefined;
     if (next?.type === MessageType.Output) return this.#output(next.result);
+    const reported = withSkippedUndos(withNotUndone(failure, notUndone), skipped);
     this.#output({
       kind: "failure",
-      failure: withAbandonedSteps(withNotUndone(failure, notUndone), this.#steps.abandoned, extendsMessage),
+      failure: withAbandonedSteps(reported, this.#steps.abandoned, extendsMessage),
     });
   }
 
   /**
-   * True if the undo steps and the outcome wait for aborted step functions. Released programs rely on failing at once after a
+   * True if the undo steps and the outcome wait for aborted step functions. Released programs rely on failing immediately after a
    * `Promise.race` or a requested cancellation, so the default rule waits only for the other reasons.
    */
   get #waitsForSteps(): boolean {

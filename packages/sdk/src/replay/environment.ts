@@ -14,7 +14,6 @@ import {
 } from "@holdfast/protocol";
 
 import { systemContexts, type AsyncContexts } from "./async-contexts.ts";
-import { CallLabels, readSourceFile } from "./call-labels.ts";
 import { LeftExecutions } from "./executions.ts";
 import { ListCache } from "./list-cache.ts";
 import type { Mismatch } from "./mismatch.ts";
@@ -52,7 +51,6 @@ export interface Environment {
   readonly replayGraceMs: number;
   /** True if commands record the line of code that issued them. */
   readonly callSites: boolean;
-  readonly labels: CallLabels;
   /**
    * True if the engine acknowledges step results within the attempt. False if each attempt is a single HTTP request. In that
    * case the engine sends nothing after the journal, and the handler's process may stop once it has responded.
@@ -77,8 +75,11 @@ export interface Environment {
   readonly isDevelopment?: boolean;
   /** Reports a journal mismatch to a replay check. */
   readonly onMismatch?: (mismatch: Mismatch) => void;
-  /** Reports the name and the user function of each step to a replay check. */
-  readonly onStep?: (name: string, fn: unknown) => void;
+  /**
+   * Returns the kind of block from which the handler is calling `entry`. Only `holdfast check FILE` sets this, because a
+   * serving process never reads source files.
+   */
+  readonly errorBlockOf?: (entry: (...args: never[]) => unknown) => "catch" | "finally" | undefined;
   /**
    * Called in a replay check before the attempt suspends. Returns true if the check has delivered a notification, in which
    * case the attempt continues.
@@ -177,7 +178,6 @@ const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 const systemTurns = createTurns(systemDefer());
 export const systemTimers: Timers = { set: setTimer };
 const systemLeft = new LeftExecutions();
-const systemLabels = new CallLabels(readSourceFile);
 
 const OWN_CODEC: ValueCodec = { encode: encodeValue, decode: decodeValue };
 
@@ -211,7 +211,6 @@ export function systemEnvironment(
     suspendSleepMs: SUSPEND_SLEEP_MS,
     replayGraceMs: REPLAY_GRACE_MS,
     callSites: options.callSites ?? true,
-    labels: systemLabels,
     acknowledges: true,
     isDevelopment: IN_DEVELOPMENT in options,
     contexts: systemContexts,

@@ -14,6 +14,9 @@ export type ExecutionEnd =
   | { readonly kind: "returned"; readonly value: unknown }
   | { readonly kind: "threw"; readonly error: unknown };
 
+/** "unknown": An earlier execution may have had an effect. "timed-out": It may also have exceeded the step's `timeout`. */
+export type EarlierExecutions = "none" | "unknown" | "timed-out";
+
 /** Returns the default `stopTimeout`. It is longer for a step with an undo, because a blocked undo pauses the invocation. */
 export function defaultStopTimeoutMs(hasUndo: boolean): number {
   return hasUndo ? 30_000 : 10_000;
@@ -27,8 +30,8 @@ export function isExecuting({ end }: Execution): boolean {
 export interface ExecutionOutput {
   /** True if `resend` can repeat everything that the execution has written. */
   readonly isComplete: boolean;
-  /** The writer ignores its items once `isOpen` returns false. */
-  writer(name: string, options: StreamOptions | undefined, isOpen: () => boolean): StreamWriter;
+  /** Throws if the name or an option is invalid. The writer throws if it cannot encode an item. */
+  writer(name: string, options: StreamOptions | undefined): StreamWriter;
   flush(): void;
   /** Call when a later attempt has adopted the execution. */
   resend(): void;
@@ -37,6 +40,8 @@ export interface ExecutionOutput {
 interface Owner {
   executionEnded(execution: Execution, end: ExecutionEnd): void;
   executionWrote(execution: Execution, write: StreamWrite): void;
+  /** The function is still running, but its result will not count. */
+  executionFailed(execution: Execution, error: unknown): void;
 }
 
 /** The attempt that started an execution. */
@@ -65,8 +70,8 @@ export class Execution implements StepContext {
   blocksUntil = 0;
   /** After an abort, the time until which the step's undo waits for this execution to finish. */
   stopBy = 0;
-  /** True if an earlier execution of the same step may have timed out. */
-  followsTimeout = false;
+  /** What is known about the earlier executions of the same step. */
+  earlier: EarlierExecutions = "none";
   /** The number of the last attempt in which a step owned this execution. */
   ownedIn = 0;
   /** The step that receives the result, or undefined if no step needs it any longer. */
@@ -74,6 +79,8 @@ export class Execution implements StepContext {
   /** Created when the function first uses a stream. */
   output: ExecutionOutput | undefined = undefined;
   #end: ExecutionEnd | undefined = undefined;
+  /** Set once a write to a stream has failed. It replaces the result of the function. */
+  #writeFailure: ExecutionEnd | undefined = undefined;
   /** Created when the function first reads its signal, because an AbortController is expensive. */
   #controller: AbortController | undefined = undefined;
   #abortReason: unknown = undefined;
@@ -117,9 +124,29 @@ export class Execution implements StepContext {
   /** A getter, so that it also works after destructuring. */
   get stream(): StepContext["stream"] {
     return (name, options) => {
-      this.output ??= this.#attempt.createOutput((write) => this.owner?.executionWrote(this, write));
-      return this.output.writer(name, options, () => this.#end === undefined && !this.isAborted);
+      const output = (this.output ??= this.#attempt.createOutput((write) =>
+        this.owner?.executionWrote(this, write),
+      ));
+      const writer = this.#guarded(() => output.writer(name, options));
+      return { write: (item) => this.#guarded(() => writer?.write(item)) };
     };
+  }
+
+  /**
+   * Fails the execution instead of throwing. Output is often written from an event listener, where an exception would end
+   * the process. Does nothing once the execution has ended.
+   */
+  #guarded<Value>(run: () => Value): Value | undefined {
+    if (this.#end !== undefined || this.isAborted || this.#writeFailure !== undefined) return undefined;
+    try {
+      return run();
+    } catch (thrown) {
+      const error = readable(thrown);
+      this.#writeFailure = { kind: "threw", error };
+      // The owner must not be called while the function is on the stack.
+      queueMicrotask(() => (this.#end === undefined ? this.owner?.executionFailed(this, error) : undefined));
+      return undefined;
+    }
   }
 
   get isAborted(): boolean {
@@ -169,7 +196,8 @@ export class Execution implements StepContext {
   }
 
   #settle(result: ExecutionEnd): void {
-    const end = result.kind === "threw" ? { ...result, error: readable(result.error) } : result;
+    const own = result.kind === "threw" ? { ...result, error: readable(result.error) } : result;
+    const end = this.#writeFailure ?? own;
     this.#end = end;
     const listeners = this.#restListeners;
     this.#restListeners = undefined;

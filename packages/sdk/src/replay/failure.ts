@@ -4,27 +4,32 @@
  */
 import {
   abandonedStepsOf,
+  ABORTED_KEY,
   CANCEL_REASON_KEY,
   stopDetailsOf,
   decodeValue,
   encodeValue,
   ErrorBehavior,
   type ErrorMessage,
+  type FailedStepOutcome,
   type Failure,
   formatDuration,
   INCOMPATIBLE_CODE,
+  type InvalidEvent,
+  isTicketUsed,
   type LogEntry,
   MessageType,
   nearestErrorClass,
-  type NotificationResult,
+  OUTCOME_KEY,
   PROTOCOL_VIOLATION,
   registeredErrorClass,
   type StartMessage,
+  TICKET_USED_CODE,
   UnstorableValueError,
   withCauses,
 } from "@holdfast/protocol";
 
-import { CancelledError, isError, isPauseError, TerminalError, textOf } from "../errors.ts";
+import { CancelledError, isError, isPauseError, PauseError, TerminalError, textOf } from "../errors.ts";
 import type { Environment } from "./environment.ts";
 
 // -- failures in the journal -------------------------------------------------------------------------------------------
@@ -154,7 +159,7 @@ export function errorOf(failure: Failure, isOfCallee = false): TerminalError {
   const data = metadata.get(DATA);
   const cause = metadata.get(CAUSE);
   const error = new TerminalError(failure.message, {
-    code: metadata.get(CODE) ?? failure.code,
+    code: metadata.get(CODE) ?? (isTicketUsed(failure) ? TICKET_USED_CODE : failure.code),
     status: failure.code,
     ...(data === undefined ? {} : { data: decodeText(data) }),
     ...(cause === undefined ? {} : { cause: decodeText(cause) }),
@@ -196,27 +201,15 @@ function define(error: Error, key: string, value: unknown, enumerable = false): 
   Object.defineProperty(error, key, { value, enumerable, writable: true, configurable: true });
 }
 
-const UNSURE = "holdfast.may-have-happened";
-
-/**
- * Marks the failure of a step that timed out, whose function may have done any part of its work. Such a step is undone like
- * an interrupted one.
- */
-export function markUnsure(failure: Failure): Failure {
-  return { ...failure, metadata: [...(failure.metadata ?? []), [UNSURE, "true"]] };
+/** Records the outcome of a failed step, and whether its undo function must run. */
+export function withOutcome(failure: Failure, outcome: FailedStepOutcome, needsUndo: boolean): Failure {
+  const metadata = [...(failure.metadata ?? []), [OUTCOME_KEY, outcome] as const];
+  return { ...failure, metadata: needsUndo ? [...metadata, [ABORTED_KEY, "true"]] : metadata };
 }
 
-/**
- * Marks the failure of a step that was retried. A restart then keeps the step's idempotency key, because an earlier request
- * may have reached the external system.
- */
-export function markRetried(failure: Failure): Failure {
+/** Older servers do not read the outcome. Without this mark, their restarts would give a retried step a new idempotency key. */
+export function withRetryForOlderServers(failure: Failure): Failure {
   return { ...failure, metadata: [...(failure.metadata ?? []), ["holdfast.retried", "true"]] };
-}
-
-/** Returns true if the step failed without any effect, so there is nothing to undo. */
-export function didNothing(outcome: NotificationResult | undefined): boolean {
-  return outcome?.kind === "failure" && outcome.failure.metadata?.some(([key]) => key === UNSURE) !== true;
 }
 
 /** Adds the names of the steps that could not be undone, for operators. */
@@ -259,7 +252,18 @@ export function handlerError(error: unknown, nextRetryDelayMs: number | undefine
     stacktrace: stackOf(error),
     behavior: isPauseError(error) ? ErrorBehavior.Pause : ErrorBehavior.Retry,
     ...(nextRetryDelayMs === undefined ? {} : { nextRetryDelayMs }),
+    ...(error instanceof InvalidBatchError && { invalidEvents: error.invalidEvents }),
   };
+}
+
+/** Asks the engine to fail some events of a batch and to retry the others. If it cannot, the invocation pauses. */
+export class InvalidBatchError extends PauseError {
+  readonly invalidEvents: readonly InvalidEvent[];
+
+  constructor(message: string, invalidEvents: readonly InvalidEvent[]) {
+    super(message);
+    this.invalidEvents = invalidEvents;
+  }
 }
 
 export function withNote(error: ErrorMessage, note: string | undefined): ErrorMessage {

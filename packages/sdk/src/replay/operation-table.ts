@@ -19,10 +19,12 @@ export class OperationTable {
   readonly #bySignal = new Map<number, Operation>();
   /** The number of notifications that have been delivered. */
   position = 0;
+  /** The number of failures that have been delivered. */
+  failures = 0;
   readonly named: NamedSignals = new NamedSignals(this);
   /** The number of the current round. Every delivery starts a new round. */
   round = 0;
-  readonly receipts: Receipts = { count: 0 };
+  readonly receipts: Receipts = { count: 0, position: 0 };
   /** The number of signal waits and awakeables that the handler has started. The journal has no commands for them. */
   waitsWithoutCommand = 0;
   /** Results that arrived before the code issued their operation. */
@@ -55,6 +57,7 @@ export class OperationTable {
 
   deliverSignal(signal: SignalNotification): void {
     const { signalName, index, result } = signal;
+    if (result.kind === "failure") this.failures += 1;
     if (signalName !== undefined) {
       this.named.deliver(signalName, signal);
     } else if (index !== undefined) {
@@ -72,6 +75,7 @@ export class OperationTable {
     result: NotificationResult,
     position: number = this.position,
   ): Operation | undefined {
+    if (result.kind === "failure") this.failures += 1;
     const operation = this.#byCompletion[completionId];
     if (operation === undefined) {
       this.#earlyCompletions.set(completionId, [result, position]);

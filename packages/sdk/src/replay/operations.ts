@@ -9,6 +9,8 @@ import { queueMicrotask } from "./turns.ts";
 /** Counts the operations whose outcome the handler has received. */
 export interface Receipts {
   count: number;
+  /** The highest `Operation.position` among those outcomes, apart from cancellations. */
+  position: number;
 }
 
 /**
@@ -274,10 +276,16 @@ export class Operation<Value = unknown> {
   #countReceipt(): void {
     const { receipts, awaited } = this.exposed;
     if (receipts === undefined) return;
-    if (awaited) receipts.count += 1;
+    if (awaited) this.#receive(receipts);
     // Each later await also receives the outcome. Counting is deferred, so that the other promises of the same
     // `Promise.race` are awaited first.
-    this.exposed.onAwaited = () => queueMicrotask(() => void (receipts.count += 1));
+    this.exposed.onAwaited = () => queueMicrotask(() => this.#receive(receipts));
+  }
+
+  #receive(receipts: Receipts): void {
+    const { position = 0 } = this;
+    receipts.count += 1;
+    if (position > receipts.position && position !== Infinity) receipts.position = position;
   }
 }
 

@@ -1,9 +1,6 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { createRequire } from "node:module";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { after, it } from "node:test";
+import { it } from "node:test";
+import { compileFunction } from "node:vm";
 
 import { JOURNAL_MISMATCH, judge } from "@holdfast/protocol";
 import fc from "fast-check";
@@ -16,22 +13,9 @@ import { signal, startOf } from "../testing/messages.ts";
 const STEP = 'await ctx.run("step", () => 1);';
 const SIGNAL = 'await ctx.signal("approve");';
 
-const folder = mkdtempSync(join(tmpdir(), "positions-"));
-after(() => rmSync(folder, { recursive: true }));
-let files = 0;
-
-/** Creates a wrapped handler with this body, in its own file. The handler passes values to `seen`, and then waits forever. */
+/** Creates a handler with this body. The handler passes values to `seen`, and then waits forever. */
 function handlerOf(body: string, seen: object = {}) {
-  const file = join(folder, `${(files += 1)}.cts`);
-  const text = `
-    const traced = (run) => async (ctx) => { const result = await run(ctx); return result; };
-    const newId = (ctx) => { const value = ctx.uuid(); return value; };
-    module.exports = (seen) => traced(async (ctx) => {
-      ${body}
-      await ctx.signal("end");
-    });`;
-  writeFileSync(file, text);
-  return createRequire(import.meta.url)(file)(seen);
+  return compileFunction(`return async (ctx) => { ${body}; await ctx.signal("end"); }`, ["seen"])(seen);
 }
 
 async function journalOf(body: string, { seen = {}, signals = [] } = {}) {
@@ -59,51 +43,17 @@ const SHIFTS = {
   "a removed UUID": ["const a = ctx.uuid(), b = ctx.uuid();", "const b = ctx.uuid();"],
   "the only UUID removed": ["const a = ctx.uuid();", ""],
   "a UUID and a random number swapped": ["ctx.uuid(); ctx.random();", "ctx.random(); ctx.uuid();"],
-  "swapped awakeables": [
-    "const { id: yes } = ctx.awakeable();\nconst { id: no } = ctx.awakeable();",
-    "const { id: no } = ctx.awakeable();\nconst { id: yes } = ctx.awakeable();",
-  ],
-  "sorted fields": [
-    "const ids = { pay: `P-${ctx.uuid()}`, order: ctx.uuid() };",
-    "const ids = { order: ctx.uuid(), pay: `P-${ctx.uuid()}` };",
-  ],
-  "a reordered list": [
-    "const [a, b] = [ctx.uuid(), ctx.uuid()];",
-    "const [b, a] = [ctx.uuid(), ctx.uuid()];",
-  ],
-  "swapped calls of a helper": [
-    "const a = newId(ctx), b = newId(ctx);",
-    "const b = newId(ctx), a = newId(ctx);",
-  ],
-  "a swap with types and line breaks": [
-    "const a: string =\n  ctx.uuid();\nconst b: string = ctx.uuid();",
-    "const b: string = ctx.uuid();\nconst a: string =\n  ctx.uuid();",
-  ],
-  "a swap across a step": [
-    `const a = ctx.uuid(); ${STEP} const b = ctx.uuid();`,
-    `const b = ctx.uuid(); ${STEP} const a = ctx.uuid();`,
-  ],
-  "a swap in a loop": [
-    "[1, 2].map(() => ({ a: ctx.uuid(), b: ctx.uuid() }));",
-    "[1, 2].map(() => ({ b: ctx.uuid(), a: ctx.uuid() }));",
-  ],
-  "a swap while moving into a helper": [
-    "const { id: yes } = ctx.awakeable(); const { id: no } = ctx.awakeable();",
-    "function links() { const { id: no } = ctx.awakeable(); const { id: yes } = ctx.awakeable(); return { yes, no }; }\nconst { yes, no } = links();",
-  ],
-  "swapped calls of a helper that awaits first": [
-    `async function link() { ${STEP} return ctx.awakeable(); }\nconst yes = await link();\nconst no = await link();`,
-    `async function link() { ${STEP} return ctx.awakeable(); }\nconst no = await link();\nconst yes = await link();`,
-  ],
-  "swapped statements that assign to no name": [
-    'const links = new Map();\nlinks.set("yes", ctx.awakeable());\nlinks.set("no", ctx.awakeable());\n',
-    'const links = new Map();\nlinks.set("no", ctx.awakeable());\nlinks.set("yes", ctx.awakeable());\n',
-  ],
-  "swapped objects with the same field": [
-    "\nconst yes = {\n  link: ctx.awakeable(),\n};\nconst no = {\n  link: ctx.awakeable(),\n};",
-    "\nconst no = {\n  link: ctx.awakeable(),\n};\nconst yes = {\n  link: ctx.awakeable(),\n};",
-  ],
-  "a swap with a rename": ["const a = ctx.uuid(), b = ctx.uuid();", "const c = ctx.uuid(), a = ctx.uuid();"],
+  ...Object.fromEntries(
+    ["uuid", "random", "awakeable"].flatMap((method) => {
+      const [a, b, unnamed] = ['"a"', '"b"', ""].map((name) => `ctx.${method}(${name});`);
+      return [
+        [`a swap of named calls to ${method}`, [a + b, b + a]],
+        [`a swap of a named and an unnamed call to ${method}`, [a + unnamed, unnamed + a]],
+        [`a swap of calls to ${method} across a step`, [unnamed + STEP + a, a + STEP + unnamed]],
+        [`a renamed call to ${method}`, [a, b]],
+      ];
+    }),
+  ),
 };
 
 for (const [change, [before, changed]] of Object.entries(SHIFTS)) {
@@ -117,20 +67,17 @@ for (const [change, [before, changed]] of Object.entries(SHIFTS)) {
 }
 
 const SAFE = {
-  "a swap of calls that were not reached": [
-    "const a = ctx.uuid(), b = ctx.uuid(); if (seen.later) { const c = ctx.uuid(), d = ctx.uuid(); }",
-    "const a = ctx.uuid(), b = ctx.uuid(); if (seen.later) { const d = ctx.uuid(), c = ctx.uuid(); }",
+  "an added name": ["ctx.uuid(); ctx.awakeable();", 'ctx.uuid("a"); ctx.awakeable("b");'],
+  "a removed name": ['ctx.uuid("a"); ctx.uuid("b");', 'ctx.uuid(); ctx.uuid("b");'],
+  "a name with a lone surrogate": ['ctx.uuid("\\ud83d");', 'ctx.uuid("\\ud83d");'],
+  "a minifier's swap of variable names": [
+    "const e = ctx.uuid(), t = ctx.uuid();",
+    "const t = ctx.uuid(), e = ctx.uuid();",
   ],
-  "the compiled or reformatted form of statements without names": [
-    `const m = new Map();\nm.set("yes", ctx.awakeable())\nm.set("no", ctx.awakeable())\n`,
-    "const m = new Map();\nm.set('yes', ctx.awakeable<boolean>());\nm.set('no', ctx.awakeable<boolean>());\n",
+  "a different item for a method that is used as a callback": [
+    '["a"].map(ctx.uuid, ctx); Array.from("a", ctx.random, ctx);',
+    '["b"].map(ctx.uuid, ctx); Array.from("b", ctx.random, ctx);',
   ],
-  "a renamed list": ["const a = [1, 2].map(() => ctx.uuid());", "const b = [1, 2].map(() => ctx.uuid());"],
-  "grouping in an object": [
-    "const a = ctx.uuid(), b = ctx.uuid();",
-    "const ids = { a: ctx.uuid(), b: newId(ctx) };",
-  ],
-  "a renamed variable": ["const a = ctx.uuid(), b = ctx.uuid();", "const c = ctx.uuid(), b = ctx.uuid();"],
   "the first random number": ["ctx.awakeable();", "ctx.random(); ctx.awakeable();"],
   "the first awakeable": ["ctx.uuid();", "ctx.awakeable(); ctx.uuid();"],
   "a call guarded by ctx.since": [
@@ -149,22 +96,26 @@ for (const [change, [before, changed]] of Object.entries(SAFE)) {
   });
 }
 
-it("if several calls are renamed, an attempt continues but a check cannot verify their order", async () => {
-  const journal = await journalOf(`const approval = ctx.awakeable(), withdrawal = ctx.awakeable(); ${STEP}`);
-  const renamed = `const links = { withdraw: ctx.awakeable(), approve: ctx.awakeable() }; ${STEP}`;
-  assert.equal(await replays(renamed, journal), true);
-  const { kind, cause } = await verdictOf(renamed, journal);
-  assert.deepEqual([kind, cause], ["cannot-tell", "other-values"]);
+it("labels that an older SDK inferred are ignored, and new commands have none", async () => {
+  const body = `const b = ctx.uuid("b"), a = ctx.uuid(); ${STEP}`;
+  const journal = await journalOf(body);
+  assert.deepEqual(Object.fromEntries(journal[1].positions), { uuid: "2", "uuid 1": "b" });
+  const positions = Object.entries({ uuid: "2", "labels uuid": "a #1x|b #2y" });
+  const old = journal.with(1, { ...journal[1], positions });
+  assert.equal(await replays(body, old), true);
+  assert.equal((await verdictOf(body, old)).kind, "goes-on");
 });
 
-it("names in minified code are not trusted", async () => {
-  const minified = (code: string) => `${code} /* ${"x".repeat(1_000)} */ ${STEP}`;
-  const journal = await journalOf(minified("const e = ctx.uuid(), t = ctx.uuid();"));
-  const rebuilt = minified("const t = ctx.uuid(), e = ctx.uuid();");
-  assert.equal(await replays(rebuilt, journal), true);
-  assert.equal((await verdictOf(rebuilt, journal)).kind, "cannot-tell");
-  const single = minified("const e = ctx.uuid();");
-  assert.equal((await verdictOf(single, await journalOf(single))).kind, "goes-on");
+it("names that are added in the middle of a loop keep the values, and protect the later calls", async () => {
+  const loop = (count: number, first = "", second = "") =>
+    `for (let n = 0; n < ${count}; n++) { seen[n] = [ctx.uuid(${first}), ctx.uuid(${second})]; ${STEP} }`;
+  const [before, after] = [{}, {}];
+  const journal = await journalOf(loop(1), { seen: before });
+  const { engine } = drive(handlerOf(loop(2, '"a"', '"b"'), after), { engine: { journal } });
+  await engine.attempt();
+  assert.deepEqual(after[0], before[0]);
+  assert.equal(await replays(loop(2, '"a"', '"b"'), engine.journal), true);
+  assert.equal(await replays(loop(2, '"b"', '"a"'), engine.journal), false);
 });
 
 it("a check does not report removing the undo of a started step as compatible", async () => {
@@ -215,11 +166,12 @@ it("a journal from an older SDK keeps its values, but a check cannot verify them
   assert.equal(await replays(`ctx.random(); ${body}${STEP}`, engine.journal), false);
 });
 
-it("after calls are added, removed or moved, a replay either fails or preserves every used value", async () => {
+it("after named calls are added, removed or moved, a replay either fails or preserves every used value", async () => {
   const method = fc.constantFrom("uuid()", "random()", "awakeable().id");
   const line = fc.oneof(method, method, fc.constant(undefined));
   const edit = fc.tuple(fc.constantFrom("add", "remove", "move"), fc.nat(), fc.nat(), method);
-  const textOf = (call, name) => (call === undefined ? STEP : `seen.${name} = ctx.${call};`);
+  const textOf = (call, name) =>
+    call === undefined ? STEP : `seen.${name} = ctx.${call.replace("()", `("${name}")`)};`;
   const outcomes = new Set();
   const property = fc.asyncProperty(fc.array(line, { maxLength: 6 }), edit, async (calls, change) => {
     const before = calls.map((call, index) => textOf(call, `v${index}`));

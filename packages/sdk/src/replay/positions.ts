@@ -10,16 +10,16 @@
  * | ----------------------------- | ------------------------------------------- | --------------------------------- |
  * | `uuid`, `random`, `awakeable` | number of calls                             | with every command, unless zero   |
  * | `order`                       | hash of the order of `uuid`/`random` calls  | likewise, if both were called     |
- * | `labels METHOD`               | labels of the calls since the last entry    | from the second call on           |
+ * | `METHOD N`                    | name of the N-th call, if it has one        | with the next command             |
  * | `signal NAME`                 | number of received signals with that name   | if changed                        |
  * | `race`                        | winner of the last `ctx.race`               | with the next command             |
  *
  * A sequence that the command does not mention is not compared, because the invocation had not used any of its values.
+ * Other keys are ignored. These include `labels METHOD`, which older SDKs derived from source text and still interpret.
  */
 import type { Command, Header } from "@holdfast/protocol";
 
-import { HASH_MARK, type CallLabels } from "./call-labels.ts";
-import { CallOrder } from "./call-order.ts";
+import { CallSequence } from "./call-sequence.ts";
 import type { Shift } from "./mismatch.ts";
 import type { NamedSignals } from "./named-signals.ts";
 import type { Awaited } from "./operations.ts";
@@ -33,39 +33,33 @@ export type Doubt =
    * Values were generated before a command that an older SDK recorded without positions, and no later command has positions
    * to compare them with.
    */
-  | { readonly kind: "older-sdk" }
-  | { readonly kind: "renamed" | "no-source"; readonly method: Method }
-  | { readonly kind: "undo-removed"; readonly step: string };
+  { readonly kind: "older-sdk" } | { readonly kind: "undo-removed"; readonly step: string };
 
-const LABELS = "labels ";
 const RACE = "race";
 const SIGNAL = "signal ";
 const FNV_PRIME = 0x01000193;
 
 export class Positions {
   readonly #signals: NamedSignals;
-  readonly #labels: CallLabels;
-  #methods: Map<Method, CallOrder> | undefined = undefined;
+  #methods: Map<Method, CallSequence> | undefined = undefined;
   #order = 0;
   /** The winners of the races since the last command. */
   #winners: string[] | undefined = undefined;
   #doubt: Doubt | undefined = undefined;
   #hasUncounted = false;
 
-  constructor(signals: NamedSignals, labels: CallLabels) {
+  constructor(signals: NamedSignals) {
     this.#signals = signals;
-    this.#labels = labels;
   }
 
   get doubt(): Doubt | undefined {
     return this.#doubt ?? (this.#hasUncounted ? { kind: "older-sdk" } : undefined);
   }
 
-  /** Counts a call. `entry` is the function that the handler called. */
-  count(method: Method, entry: unknown): void {
-    const methods = (this.#methods ??= new Map<Method, CallOrder>());
-    if (!methods.has(method)) methods.set(method, new CallOrder(method, this.#labels));
-    methods.get(method)?.count(entry);
+  count(method: Method, name: string | undefined): void {
+    const methods = (this.#methods ??= new Map<Method, CallSequence>());
+    if (!methods.has(method)) methods.set(method, new CallSequence(method));
+    methods.get(method)?.count(name);
     // The name length identifies the method, because "uuid" and "random" differ in length.
     if (method !== "awakeable") this.#order = Math.imul(this.#order ^ method.length, FNV_PRIME) >>> 0;
   }
@@ -90,11 +84,7 @@ export class Positions {
     for (const name of received ?? []) positions.push([SIGNAL + name, String(this.#signals.consumed(name))]);
     if (this.#calls("uuid") > 0 && this.#calls("random") > 0)
       positions.push(["order", this.#order.toString(36)]);
-    for (const [method, order] of this.#methods ?? []) {
-      positions.push([method, String(order.calls)]);
-      const labels = order.record();
-      if (labels !== undefined) positions.push([LABELS + method, labels]);
-    }
+    for (const sequence of this.#methods?.values() ?? []) sequence.record(positions);
     return positions;
   }
 
@@ -108,7 +98,11 @@ export class Positions {
     if (command.hasNoUndo === true && hasNoUndo !== true && !beganOnOlderSdk)
       this.#doubt ??= { kind: "undo-removed", step: name };
     if (positions === undefined) return undefined;
-    let shift = this.#otherCalls(new Map(positions));
+    const entries = new Map(positions);
+    let shift = this.#otherCalls(entries);
+    // If a command does not mention a method, the earlier calls are recorded with a later command.
+    for (const [method, sequence] of this.#methods ?? [])
+      if (entries.has(method)) shift ??= sequence.compare(entries);
     for (const [key, value] of positions) {
       if (key === RACE && winners?.includes(value) === false)
         shift ??= {
@@ -117,7 +111,6 @@ export class Positions {
           isReordered: false,
         };
       else if (key.startsWith(SIGNAL)) shift ??= this.#signalLeft(key.slice(SIGNAL.length), Number(value));
-      else if (key.startsWith(LABELS)) shift ??= this.#otherLabels(key.slice(LABELS.length) as Method, value);
     }
     return shift;
   }
@@ -144,21 +137,6 @@ export class Positions {
     return {
       change: "calls ctx.uuid and ctx.random in a different order",
       detail: "both methods draw values from the same sequence",
-      isReordered: true,
-    };
-  }
-
-  #otherLabels(method: Method, recorded: string): Shift | undefined {
-    const found = this.#methods?.get(method)?.compare(recorded);
-    if (found?.kind !== "moved") {
-      if (found !== undefined) this.#doubt ??= { kind: found.kind, method };
-      return undefined;
-    }
-    return {
-      change: `reorders the calls to ctx.${method}`,
-      detail: found.name.startsWith(HASH_MARK)
-        ? "two statements that contain such a call were swapped"
-        : `the call assigned to \`${found.name}\` was swapped with another call`,
       isReordered: true,
     };
   }

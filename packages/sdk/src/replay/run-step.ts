@@ -4,10 +4,12 @@ import {
   formatDuration,
   MessageType,
   type ErrorMessage,
+  type KeptCommand,
   type NotificationResult,
   type Result,
   type SdkMessage,
   type StartMessage,
+  type StepRole,
   type StreamWrite,
 } from "@holdfast/protocol";
 
@@ -23,14 +25,15 @@ import {
   PauseError,
   StepExhaustedError,
   terminalErrorOf,
+  TerminalError,
   TimeoutError,
-  type TerminalError,
 } from "../errors.ts";
 import { abortedExecutions, whenStopped } from "./aborted-steps.ts";
 import type { CapturedContext } from "./async-contexts.ts";
 import type { Environment, ValuePlace } from "./environment.ts";
 import {
   defaultStopTimeoutMs,
+  type EarlierExecutions,
   Execution,
   type FencingTokens,
   type StartingAttempt,
@@ -43,14 +46,17 @@ import {
   describeError,
   failureOf,
   logWarning,
-  markRetried,
-  markUnsure,
   messageOf,
   notUndone,
   stackOf,
   USER_ERROR,
+  withOutcome,
+  withRetryForOlderServers,
 } from "./failure.ts";
+import type { Interruptions } from "./interruptions.ts";
+import { keptResult } from "./kept-commands.ts";
 import type { Operation } from "./operations.ts";
+import { valueFor } from "./start-values.ts";
 import type { StepDefinition, StepState } from "./step-definition.ts";
 import { ENDS_ATTEMPT } from "./step-options.ts";
 import type { StoredValues } from "./stored-values.ts";
@@ -63,11 +69,14 @@ interface Attempt extends StartingAttempt {
   readonly group: string;
   readonly values: StoredValues;
   readonly fencingTokens: FencingTokens;
+  readonly interruptions: Interruptions;
   readonly isDraining: boolean;
   readonly cancelReason: TerminalError | undefined;
   send(message: SdkMessage): void;
   changed(step: RunStep): void;
   drain(): void;
+  keyOf(name: string, role: StepRole, completionId: number): string | undefined;
+  hasUnknownKey(keptKey: string | undefined): boolean;
   call(run: (step: StepContext) => unknown, step: StepContext): unknown;
 }
 
@@ -83,6 +92,8 @@ export class RunStep {
   readonly context: CapturedContext | undefined;
   state: StepState = "held";
   followsCancel = false;
+  /** Set if a restart keeps the result. The function is then never called. */
+  kept: KeptCommand | undefined = undefined;
   /** The recorded result, once it has been delivered. */
   outcome: NotificationResult | undefined = undefined;
   /** While backing off, the start time of the next execution on the `Environment.elapsed` clock. */
@@ -98,13 +109,16 @@ export class RunStep {
   readonly #timeoutMs: number | undefined;
   readonly #stopTimeoutMs: number;
   readonly #retryPolicy: StepRetryPolicy | undefined;
-  readonly #asksAfterTimeout: boolean;
+  readonly #verifiesOutcome: boolean;
+  readonly #isAtMostOnce: boolean;
+  readonly #wasInterrupted: boolean;
+  readonly #undoIfUnknown: boolean;
   readonly #undoes: RunStep | undefined;
   readonly #keptKey: string | undefined;
   #execution: Execution | undefined = undefined;
   #stopTimer: (() => void) | undefined = undefined;
   #proposal: Result | undefined = undefined;
-  #hasTimedOut: boolean;
+  #earlier: EarlierExecutions;
   #delayMs: number;
   #cancellation: CancelledError | undefined = undefined;
 
@@ -117,21 +131,29 @@ export class RunStep {
     this.place = step.place;
     this.commandIndex = step.commandIndex;
     this.context = step.context;
-    this.failures = step.failures;
-    this.#delayMs = step.delayMs;
+    this.failures = valueFor(steps.start.stepFailures, step.completionId);
+    // Ignore the remaining backoff if the engine acknowledges results within the attempt. In that mode, an attempt rarely
+    // starts before the backoff is over.
+    this.#delayMs = steps.environment.acknowledges ? 0 : valueFor(steps.start.stepDelays, step.completionId);
     this.#function = step.run;
     this.#timeoutMs =
       options?.timeout === undefined
         ? undefined
         : waitMs(options.timeout, "timeout", steps.environment.now());
+    this.#keptKey = steps.keyOf(this.name, options?.role ?? "step", step.completionId);
+    this.#isAtMostOnce = options?.role === "at-most-once";
+    this.#wasInterrupted = this.failures > 0 || steps.interruptions.follow(step.commandIndex);
+    // An `atMostOnce` step cannot have run without a recorded command.
+    const mayBeLost = !this.#isAtMostOnce && steps.interruptions.mayHaveReached(step.receivedPosition);
     // The causes of earlier failures are unknown here, so assume that one of them may have been a timeout.
-    this.#hasTimedOut = this.#timeoutMs !== undefined && (step.failures > 0 || step.mayNeedUndo);
+    if (this.#wasInterrupted) this.#earlier = this.#timeoutMs === undefined ? "unknown" : "timed-out";
+    else this.#earlier = mayBeLost || steps.hasUnknownKey(this.#keptKey) ? "unknown" : "none";
     this.#stopTimeoutMs =
       intervalMs(options?.stopTimeout, "stopTimeout") ?? defaultStopTimeoutMs(options?.undo !== undefined);
     this.#retryPolicy = options?.retry === undefined ? undefined : stepRetryPolicy(options.retry);
-    this.#asksAfterTimeout = options?.asksAfterTimeout === true;
+    this.#verifiesOutcome = options?.verifiesOutcome === true;
+    this.#undoIfUnknown = step.undoIfUnknown && options?.undo !== undefined;
     this.#undoes = step.undoes;
-    this.#keptKey = step.keptKey;
   }
 
   /** The result proposed in this attempt. */
@@ -157,10 +179,14 @@ export class RunStep {
   }
 
   start(): void {
+    if (this.kept !== undefined) return this.#proposeKept(this.kept);
     if (this.#cancellation !== undefined) {
       this.drop(this.#cancellation);
       this.failure = undefined;
-      return this.#propose({ kind: "failure", failure: markUnsure(failureOf(this.#cancellation)) });
+      return this.#propose({
+        kind: "failure",
+        failure: withOutcome(failureOf(this.#cancellation), "unknown", true),
+      });
     }
     const { environment, group } = this.#steps;
     if (this.#delayMs === 0 && environment.left.of(group).length === 0) {
@@ -206,9 +232,9 @@ export class RunStep {
   #adopt(execution: Execution): void {
     const { left, elapsed } = this.#steps.environment;
     left.take(execution);
-    // An execution from the previous attempt records whether a timeout preceded it, so it overrides the constructor's
-    // assumption. An older execution does not, because the step may have timed out in another process since then.
-    if (execution.ownedIn === this.#steps.start.attempt - 1) this.#hasTimedOut = execution.followsTimeout;
+    // An execution from the previous attempt records what preceded it, so it overrides the constructor's assumption. An older
+    // execution does not, because another process may have executed the step since then.
+    if (execution.ownedIn === this.#steps.start.attempt - 1) this.#earlier = execution.earlier;
     this.state = "running";
     this.#own(execution);
     execution.output?.resend();
@@ -243,6 +269,7 @@ export class RunStep {
   }
 
   #execute(): void {
+    if (this.#isAtMostOnce && this.#wasInterrupted) return this.#failOnce("was interrupted");
     if (this.#steps.isDraining) {
       this.state = "put off";
       this.#steps.changed(this);
@@ -272,7 +299,7 @@ export class RunStep {
     this.#execution = execution;
     execution.owner = this;
     execution.ownedIn = this.#steps.start.attempt;
-    execution.followsTimeout = this.#hasTimedOut;
+    execution.earlier = this.#earlier;
   }
 
   executionEnded(execution: Execution, end: ExecutionEnd): void {
@@ -280,6 +307,11 @@ export class RunStep {
     if (end.kind === "threw") return this.#fail(end.error);
     execution.output?.flush();
     this.#succeed(end.value);
+  }
+
+  executionFailed(execution: Execution, error: unknown): void {
+    if (this.#execution === execution && this.state === "running") this.#fail(error);
+    else execution.abort(error, this.#steps.environment.elapsed());
   }
 
   executionWrote(execution: Execution, write: StreamWrite): void {
@@ -333,11 +365,16 @@ export class RunStep {
   }
 
   #fail(error: unknown): void {
+    // The stream may keep the output of a failed execution, whose last lines usually explain the failure.
+    this.#execution?.output?.flush();
     this.#endExecution(error);
     // An error caused by `ctx.cancelSignal` is terminal. The signal stays aborted, so a retry would fail the same way.
     const outcome = terminalErrorOf(error) ?? amongCauses(error, this.#steps.cancelReason);
-    if (outcome !== undefined) this.#proposeFailure(outcome);
+    const isRejection = outcome !== undefined && outcome !== this.#steps.cancelReason;
+    if (!isRejection && this.#earlier === "none") this.#earlier = "unknown";
+    if (outcome !== undefined) this.#proposeFailure(outcome, isRejection);
     else if (isPauseError(error)) this.#endAttempt(error, ErrorBehavior.Pause);
+    else if (this.#isAtMostOnce) this.#failOnce(`failed with ${messageOf(error)}`, { cause: error });
     else if (this.#retryPolicy === undefined || (isError(error) && ENDS_ATTEMPT in error))
       this.#endAttempt(error, ErrorBehavior.Retry, this.#retryAfterMs(error));
     else this.#retry(this.#retryPolicy, error);
@@ -351,10 +388,10 @@ export class RunStep {
     this.failures += 1;
     const { failures } = this;
     const isLast = failures >= policy.attempts;
-    if (isLast && !(this.#asksAfterTimeout && error instanceof TimeoutError)) {
+    if (isLast && !(this.#verifiesOutcome && error instanceof TimeoutError)) {
       const attempts = failures === 1 ? "1 attempt" : `${failures} attempts`;
       const message = `step ${JSON.stringify(this.name)} failed after ${attempts}: ${messageOf(error)}`;
-      this.#proposeFailure(new StepExhaustedError(message, { cause: error }));
+      this.#proposeFailure(new StepExhaustedError(message, { cause: error }), true);
       return;
     }
     const delay = isLast ? 0 : (this.#retryAfterMs(error) ?? retryDelayMs(policy, failures));
@@ -381,10 +418,28 @@ export class RunStep {
     });
   }
 
-  #proposeFailure(error: TerminalError): void {
+  /** Fails an `atMostOnce` step that would otherwise be executed again. */
+  #failOnce(how: string, options?: ErrorOptions): void {
+    const message = `step ${JSON.stringify(this.name)} may have taken effect, and is not retried because of atMostOnce: it ${how}`;
+    this.#proposeFailure(new TerminalError(message, { ...options, code: "step-outcome-unknown" }), false);
+  }
+
+  #proposeKept(kept: KeptCommand): void {
     try {
-      const failure = this.failures > 0 ? markRetried(failureOf(error)) : failureOf(error);
-      this.#propose({ kind: "failure", failure: this.#hasTimedOut ? markUnsure(failure) : failure });
+      this.#propose(keptResult(kept, this.#steps.environment.codec, this.place));
+    } catch (unreadable) {
+      this.#endAttempt(unreadable, ErrorBehavior.Pause);
+    }
+  }
+
+  /** `isVerifiable` is true if the function ended with a final error of its own. See `StepOptions.verifiesOutcome`. */
+  #proposeFailure(error: TerminalError, isVerifiable: boolean): void {
+    const isUnknown = this.#earlier !== "none" && !(isVerifiable && this.#verifiesOutcome);
+    const needsUndo = isUnknown && (this.#undoIfUnknown || this.#earlier === "timed-out");
+    try {
+      const plain = this.failures > 0 ? withRetryForOlderServers(failureOf(error)) : failureOf(error);
+      const failure = withOutcome(plain, isUnknown ? "unknown" : "no-effect", needsUndo);
+      this.#propose({ kind: "failure", failure });
     } catch (unstorable) {
       this.#endAttempt(unstorable, ErrorBehavior.Pause);
     }
@@ -423,11 +478,11 @@ export class RunStep {
   #startClock(execution: Execution, elapsedMs: number): void {
     const timeout = this.#timeoutMs;
     if (timeout === undefined) return;
-    if (this.#asksAfterTimeout && this.failures >= (this.#retryPolicy?.attempts ?? Infinity)) return;
+    if (this.#verifiesOutcome && this.failures >= (this.#retryPolicy?.attempts ?? Infinity)) return;
     this.#stopTimer = this.#steps.environment.timers.set(Math.max(0, timeout - elapsedMs), () => {
       this.#stopTimer = undefined;
       if (this.#execution !== execution || this.state !== "running") return;
-      this.#hasTimedOut = true;
+      this.#earlier = "timed-out";
       this.#fail(new TimeoutError(`took longer than ${formatDuration(timeout)}`));
     });
   }

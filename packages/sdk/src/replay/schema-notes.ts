@@ -9,6 +9,7 @@
 import {
   JOURNAL_MISMATCH,
   MessageType,
+  stepStartSubject,
   type EngineEnd,
   type EngineMessage,
   type ErrorMessage,
@@ -76,6 +77,8 @@ export class SchemaNotes {
   suspicion: Misfit | undefined = undefined;
   /** Set if a schema has failed the attempt. */
   misfit: Misfit | undefined = undefined;
+  /** In a replay check, the values that a schema has rejected after the end of the journal. */
+  rejected: Array<Omit<Misfit, "message">> | undefined = undefined;
   readonly #start: StartMessage;
   readonly #environment: Environment;
   readonly #engine: EngineEnd;
@@ -178,6 +181,11 @@ export class SchemaNotes {
     this.#unrecorded += 1;
     if (this.#unsent.push({ type: MessageType.ProposeSchemaNote, note, result }) === 1)
       this.#environment.turns.whenQuiet(() => this.flush());
+  }
+
+  /** Holds the steps until the command of this step is durable. The note follows that command, and the engine acknowledges it. */
+  holdStep(completionId: number): void {
+    this.add({ subject: stepStartSubject(completionId), schema: "" }, { kind: "void" }, true);
   }
 
   #keep(note: SchemaNote, result: Result, beforeCommand: number): void {

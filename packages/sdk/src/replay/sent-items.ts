@@ -9,7 +9,11 @@ export type Batch = { readonly address: StreamAddress; readonly items: Uint8Arra
 
 export function isSameAddress(a: StreamAddress, b: StreamAddress): boolean {
   return (
-    a.key === b.key && a.scope === b.scope && a.retentionMs === b.retentionMs && a.bytesMax === b.bytesMax
+    a.key === b.key &&
+    a.scope === b.scope &&
+    a.retentionMs === b.retentionMs &&
+    a.bytesMax === b.bytesMax &&
+    a.keepFailed === b.keepFailed
   );
 }
 

@@ -78,7 +78,6 @@ import {
 import { Positions } from "./positions.ts";
 import { RunStep } from "./run-step.ts";
 import { isNote, SchemaNotes } from "./schema-notes.ts";
-import { valueFor } from "./start-values.ts";
 import type { StepOptions } from "./step-options.ts";
 import { Steps } from "./steps.ts";
 import { StoredValues } from "./stored-values.ts";
@@ -91,6 +90,7 @@ import type { RunUndoStep } from "./undo.ts";
 export interface Program extends EndingOptions {
   readonly callSites: CallSites;
   readonly cancellation?: CancellationRule | undefined;
+  readonly undoIfUnknown?: boolean | undefined;
   /** True for the exclusive handlers of an object, of which only one runs at a time per key. */
   readonly isExclusive: boolean;
   /** Calls the handler, and then immediately calls `session.handlerStarted`. May throw, or return a promise. */
@@ -122,7 +122,7 @@ export class Session implements SdkEnd {
     this.#engine = engine;
     this.program = program;
     this.values = new StoredValues(start, environment, (error) => this.failWith(error));
-    this.positions = new Positions(this.#operations.named, environment.labels);
+    this.positions = new Positions(this.#operations.named);
     this.#commands = new Commands(start, environment, program.callSites, this.positions);
     this.notes = new SchemaNotes(start, environment, engine, this.#commands);
     this.#steps = new Steps(
@@ -213,6 +213,7 @@ export class Session implements SdkEnd {
     else if (isIncoming(message)) this.#loadNotification(message);
     else if (message.type === MessageType.Input) this.#input = message;
     else this.#commands.load(message as Command);
+    this.#steps.interruptions.load(message);
     this.#cancellations?.loaded(message);
     if (this.#entriesMissing === 0) queueMicrotask(() => this.#begin());
   }
@@ -550,30 +551,33 @@ export class Session implements SdkEnd {
       warnOfPendingWait(this, name, this.namedSignals.findAwaited());
     const completionId = this.#ignores(entry) ? 0 : this.#takeCompletionId();
     const place = this.values.step(completionId);
-    const read = this.values.reader(place);
+    const read = options?.readerOf?.(place, completionId) ?? this.values.reader(place);
     const operation = new Operation("run", name, { kind: "completion", id: completionId }, read);
     if (this.#cancellations?.rejects(operation) === true) return operation.promise;
-    const mayStartLater = options !== undefined || !this.#steps.mayStart || this.notes.holdsSteps;
+    const role = options?.role ?? "step";
+    const mayStartLater =
+      (options !== undefined && role !== "clock") || !this.#steps.mayStart || this.notes.holdsSteps;
     const step = new RunStep(this.#steps, operation, {
       run,
       options,
       place,
       completionId,
-      keptKey: this.#steps.keyOf(name, completionId),
       commandIndex: this.#commands.nextIndex,
-      failures: valueFor(this.start.stepFailures, completionId),
-      mayNeedUndo: options?.undo !== undefined && this.start.retryCount > 0 && this.#commands.remaining > 0,
-      // Ignore the remaining backoff if the engine acknowledges results within the attempt. In that mode, an attempt rarely
-      // starts before the backoff is over.
-      delayMs: this.environment.acknowledges ? 0 : valueFor(this.start.stepDelays, completionId),
+      receivedPosition: this.#operations.receipts.position,
+      undoIfUnknown: (options?.undoIfUnknown ?? this.program.undoIfUnknown) === true,
       context: undoes?.context ?? (mayStartLater ? this.environment.contexts?.capture() : undefined),
       undoes,
     });
-    const command = runCommand(completionId, name, options?.undo !== undefined, undoes?.completionId);
+    const command = runCommand(completionId, name, role, options?.undo !== undefined, undoes?.completionId);
     step.followsCancel = this.isCancelBehind;
     operation.isCleanup = this.isInCleanup;
     if (completionId === 0) this.#steps.abandoned.push(step);
-    if (this.issue(command, entry) === undefined) return operation.promise;
+    const renamed = this.#commands.refuseRenamed(command, this.#operations.failures);
+    if (renamed !== undefined) this.failWith(renamed);
+    const issued = this.issue(command, entry);
+    if (issued === undefined) return operation.promise;
+    step.kept = this.#commands.kept?.step(completionId);
+    if (role === "at-most-once" && issued === command && !step.kept) this.notes.holdStep(completionId);
     if (undoes !== undefined) this.#steps.hasBegunUndo = true;
     operation.step = step;
     this.#operations.add(operation);
@@ -882,11 +886,11 @@ export class Session implements SdkEnd {
     return this.#abortController.signal;
   }
 
-  /** Ends the attempt with an error that is not the outcome of the invocation. */
-  failWith(thrown: unknown): void {
+  /** Ends the attempt with an error that is not the invocation's outcome. `abortsSteps` discards the running executions. */
+  failWith(thrown: unknown, abortsSteps = false): void {
     const error = readable(thrown);
-    const delayMs = retryAfterMs(error, this.environment.now(), (problem) => this.warn(problem));
-    this.#fail(handlerError(error, delayMs));
+    if (abortsSteps && this.#cancellations?.waitingOutcome === undefined) this.#steps.abortRunning(error);
+    this.#fail(handlerError(error, retryAfterMs(error, this.environment.now(), this.warn.bind(this))));
   }
 
   /** Handles a failure outside a step. */

@@ -26,17 +26,10 @@ export interface StepDefinition<Step> {
   readonly options: StepOptions | undefined;
   readonly place: ValuePlace;
   readonly completionId: number;
-  /** The step's idempotency key, if it is not derived from the invocation id. */
-  readonly keptKey: string | undefined;
   readonly commandIndex: number;
-  readonly failures: number;
-  /**
-   * True if the step has an undo function, its command is already in the journal, and `start.retryCount` is positive. That
-   * count excludes lost attempts, and is reset by a new command, a suspension or an operator's resume.
-   */
-  readonly mayNeedUndo: boolean;
-  /** The remainder of a backoff that started in an earlier attempt. */
-  readonly delayMs: number;
+  /** The value of `Receipts.position` when the handler started the step. */
+  readonly receivedPosition: number;
+  readonly undoIfUnknown: boolean;
   /** The caller's asynchronous context, if the function may be called after `ctx.run` returns. */
   readonly context: CapturedContext | undefined;
   /** For an undo, the step that it undoes. That step's executions must finish first. */

@@ -51,11 +51,11 @@ export class StepOutput implements ExecutionOutput {
     return this.#sent !== undefined;
   }
 
-  writer(name: string, options: StreamOptions | undefined, isOpen: () => boolean): StreamWriter {
+  writer(name: string, options: StreamOptions | undefined): StreamWriter {
     checkOptionNames(this.#attempt, options, STREAM_OPTIONS, "step.stream");
     const address = streamAddress(this.#attempt.start, name, options);
     const encode = itemEncoder(this.#attempt.values, address);
-    return { write: (item) => void (isOpen() && this.#write(address, encode(item))) };
+    return { write: (item) => this.#write(address, encode(item)) };
   }
 
   #write(address: StreamAddress, item: Uint8Array): void {
@@ -88,7 +88,7 @@ export class StepOutput implements ExecutionOutput {
     for (const batch of this.#sent?.batches(BATCH_BYTES) ?? []) this.#sendBatch(batch);
   }
 
-  #sendBatch({ address: { key, scope, retentionMs, bytesMax }, items }: Batch): void {
-    this.#send({ key, scope, retentionMs, bytesMax, items });
+  #sendBatch({ address, items }: Batch): void {
+    this.#send({ ...address, items });
   }
 }

@@ -1,5 +1,12 @@
 /** Holds the steps of an attempt until the replay is over, and drops them when the handler or the attempt ends. */
-import { StepKeys, type SdkMessage, type StartMessage, type StreamWrite } from "@holdfast/protocol";
+import {
+  keyNameOf,
+  StepKeys,
+  type SdkMessage,
+  type StartMessage,
+  type StepRole,
+  type StreamWrite,
+} from "@holdfast/protocol";
 
 import type { StepContext } from "../context.ts";
 import type { TerminalError } from "../errors.ts";
@@ -7,6 +14,7 @@ import type { AbandonedStep } from "./abandoned-steps.ts";
 import type { Environment } from "./environment.ts";
 import { FencingTokens } from "./executions.ts";
 import { logFailedListener } from "./failure.ts";
+import { Interruptions } from "./interruptions.ts";
 import type { Operation } from "./operations.ts";
 import type { RunStep } from "./run-step.ts";
 import type { SchemaNotes } from "./schema-notes.ts";
@@ -21,6 +29,7 @@ export class Steps {
   readonly group: string;
   readonly values: StoredValues;
   readonly fencingTokens: FencingTokens;
+  readonly interruptions: Interruptions;
   readonly send: (message: SdkMessage) => void;
   /** Called when the state of a step changes, because that can affect when the attempt ends. */
   readonly changed: (step: RunStep) => void;
@@ -43,6 +52,7 @@ export class Steps {
   #isClosed = false;
   #callDepth = 0;
   #keys: StepKeys | undefined = undefined;
+  #unknownKeys: ReadonlySet<string> | undefined = undefined;
 
   constructor(
     of: Pick<Steps, "start" | "environment" | "group" | "values" | "send" | "changed" | "drain">,
@@ -53,6 +63,7 @@ export class Steps {
     this.group = of.group;
     this.values = of.values;
     this.fencingTokens = new FencingTokens(of.start);
+    this.interruptions = new Interruptions(of.start);
     this.send = of.send;
     this.changed = of.changed;
     this.drain = of.drain;
@@ -147,11 +158,19 @@ export class Steps {
   }
 
   /** Call once for each step. Returns its idempotency key, or undefined if the key is derived from the invocation id. */
-  keyOf(name: string, completionId: number): string | undefined {
+  keyOf(name: string, role: StepRole, completionId: number): string | undefined {
     const { invocationId, keptKeys } = this.start;
     if (keptKeys === undefined || completionId === 0) return undefined;
     this.#keys ??= new StepKeys(invocationId, keptKeys);
-    return this.#keys.next(name, completionId);
+    return this.#keys.next(keyNameOf({ name, role }), completionId);
+  }
+
+  /** Returns true if an earlier invocation may have had an effect under the step's idempotency key. */
+  hasUnknownKey(keptKey: string | undefined): boolean {
+    const unknown = this.start.keptKeys?.unknown;
+    return (
+      unknown !== undefined && keptKey !== undefined && (this.#unknownKeys ??= new Set(unknown)).has(keptKey)
+    );
   }
 
   /** Calls a step function in a way that detects any use of `ctx` inside it. */
@@ -163,6 +182,12 @@ export class Steps {
     } finally {
       this.#callDepth -= 1;
     }
+  }
+
+  /** Call before the attempt fails, so that neither this attempt nor the next one uses the results of the running functions. */
+  abortRunning(reason: unknown): void {
+    for (const step of this.#active)
+      if (step.state === "running" || step.state === "waiting") step.drop(reason);
   }
 
   /** True if the calling code belongs to the function of one of these steps. */

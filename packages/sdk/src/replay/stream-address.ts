@@ -34,7 +34,12 @@ export function streamAddress(start: StartMessage, name: unknown, options?: Stre
     throw new UsageError(
       `bytesMax must be an integer from 1 to ${STREAM_BYTES_MAX}, but is ${shown(bytesMax)}.`,
     );
-  return { key: name.toWellFormed(), scope, retentionMs: retentionMs ?? 0, bytesMax: bytesMax ?? 0 };
+  const address = { key: name.toWellFormed(), scope, retentionMs: retentionMs ?? 0, bytesMax: bytesMax ?? 0 };
+  const keepFailed: unknown = options?.keepFailed ?? undefined;
+  if (keepFailed === undefined) return address;
+  if (typeof keepFailed !== "boolean")
+    throw new UsageError(`keepFailed must be true or false, but is ${shown(keepFailed)}.`);
+  return { ...address, keepFailed };
 }
 
 /** Returns a function that encodes an item of the stream. */

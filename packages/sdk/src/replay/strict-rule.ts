@@ -119,7 +119,7 @@ export class StrictRule {
     }
     const cleanup = run();
     this.#track(cleanup);
-    // Return a promise without a rejection handler, so that an error that nobody awaits is logged.
+    // Return a promise without a rejection handler, so that the error of an unawaited cleanup is logged.
     return cleanup.then((value) => value);
   }
 

@@ -1,17 +1,26 @@
 /** Converts a step's `undo` option into the steps that reverse it. */
-import { UNDO_PREFIX, type NotificationResult } from "@holdfast/protocol";
+import {
+  hasRecordedOutcome,
+  outcomeOfFailure,
+  UNDO_PREFIX,
+  UNDO_TICKET_PREFIX,
+  wasAborted,
+  type NotificationResult,
+} from "@holdfast/protocol";
 
 import type { RunOptions, StepContext, Undo } from "../context.ts";
 import { terminalErrorOf } from "../errors.ts";
 import type { ValuePlace } from "./environment.ts";
-import { didNothing } from "./failure.ts";
 import type { StoredValues } from "./stored-values.ts";
 
 /** Runs one step of an undo. It starts after the executions of the step being undone have finished. */
 export type RunUndoStep = (
   name: string,
   run: (step: StepContext) => unknown,
-  options: RunOptions<unknown> & { readonly asksAfterTimeout?: boolean },
+  options: Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout"> & {
+    readonly role: "undo" | "undo-ticket";
+    readonly verifiesOutcome?: boolean;
+  },
 ) => Promise<unknown>;
 
 /**
@@ -19,9 +28,6 @@ export type RunUndoStep = (
  * the SDK share this symbol.
  */
 export const OWN_STEPS: unique symbol = Symbol.for("holdfast.undo-steps");
-
-/** The name prefix of the step that issues a ticket for the undo of a transaction. */
-export const UNDO_TICKET_PREFIX = `${UNDO_PREFIX}ticket: `;
 
 export type StepUndo =
   | NonNullable<RunOptions<unknown>["undo"]>
@@ -45,24 +51,44 @@ export function undoNamesOf({ step, undo }: Undoable): string[] {
   return OWN_STEPS in undo ? [UNDO_PREFIX + name, UNDO_TICKET_PREFIX + name] : [UNDO_PREFIX + name];
 }
 
-/** Undoes steps in reverse order. Resolves with one message for each step whose undo function threw a TerminalError. */
+/** The failure records the decision, so that a replay makes the same one even if the options have changed. */
+function skipsUndo(outcome: NotificationResult | undefined): boolean {
+  return outcome?.kind === "failure" && !wasAborted(outcome.failure);
+}
+
+/** An older SDK did not report an unknown outcome, and may already have recorded the message of the invocation's failure. */
+function isUnknown(outcome: NotificationResult | undefined): boolean {
+  return (
+    outcome?.kind === "failure" &&
+    hasRecordedOutcome(outcome.failure) &&
+    outcomeOfFailure(outcome.failure) === "unknown"
+  );
+}
+
+/**
+ * Undoes steps in reverse order. `failed` has one message for each step whose undo function threw a TerminalError. `skipped` names
+ * the steps that may have taken effect, and are not undone because they lack `undoIfUnknown`.
+ */
 export async function undoAll<Step extends DoneStep>(
   undoables: ReadonlyArray<Undoable<Step>>,
   values: StoredValues,
   runStep: (step: Step, ...args: Parameters<RunUndoStep>) => Promise<unknown>,
-): Promise<string[]> {
-  const notUndone: string[] = [];
+): Promise<{ readonly failed: readonly string[]; readonly skipped: readonly string[] }> {
+  const [failed, skipped]: [string[], string[]] = [[], []];
   for (const { step, undo } of undoables.toReversed()) {
-    if (didNothing(step.outcome)) continue;
+    if (skipsUndo(step.outcome)) {
+      if (isUnknown(step.outcome)) skipped.push(step.name);
+      continue;
+    }
     try {
       await runUndo(step, undo, values, (...args) => runStep(step, ...args));
     } catch (error) {
       const outcome = terminalErrorOf(error);
       if (outcome === undefined) throw error;
-      notUndone.push(`${step.name}: ${outcome.message}`);
+      failed.push(`${step.name}: ${outcome.message}`);
     }
   }
-  return notUndone;
+  return { failed, skipped: skipped.toReversed() };
 }
 
 function runUndo(
@@ -75,10 +101,11 @@ function runUndo(
   const { run: take, ...options } = typeof undo === "function" ? { run: undo } : undo;
   const run = (execution: StepContext): unknown => {
     const { outcome } = step;
-    if (didNothing(outcome)) return undefined; // The step function has finished in the meantime, and its failure was recorded.
+    // The step's failure can arrive after its undo was issued. A successful undo must mean that no effect is left.
+    if (skipsUndo(outcome) && !isUnknown(outcome)) return undefined;
     const result =
       outcome === undefined || outcome.kind === "failure" ? undefined : values.reader(step.place)(outcome);
     return (take as Undo<unknown>)(result, execution);
   };
-  return runStep(UNDO_PREFIX + step.name, run, options);
+  return runStep(UNDO_PREFIX + step.name, run, { ...options, role: "undo" });
 }

@@ -42,6 +42,8 @@ export interface FakeEngineOptions {
   readonly choose?: (ready: readonly Notification[], engine: FakeEngine) => number | undefined;
   /** If true, delivers everything that `choose` selects in one batch. */
   readonly inBatches?: boolean;
+  /** Overrides fields of every Start message. */
+  readonly start?: Partial<StartMessage>;
   /** The deployments of the recorded entries and of this attempt. */
   readonly deployments?: { readonly recordedOn: string; readonly deployment: string };
 }
@@ -177,6 +179,7 @@ export class FakeEngine {
       stepFailures: [...this.stepFailures],
       recordedOn: deployments?.recordedOn ?? "",
       deployment: deployments?.deployment ?? "dp_now",
+      ...this.#options.start,
     });
   }
 

@@ -2,7 +2,7 @@
  * One execution of a transaction's step. Any number of executions may run with the same ticket, in any process, and at most
  * one of them commits.
  */
-import { TICKET_USED } from "@holdfast/protocol";
+import { TICKET_USED, TICKET_USED_CODE } from "@holdfast/protocol";
 
 import type { StepContext } from "../context.ts";
 import { isPauseError, StepExhaustedError, terminalErrorOf, TerminalError, UsageError } from "../errors.ts";
@@ -65,7 +65,7 @@ async function workOnce(use: TicketUse, open: OpenTransaction): Promise<unknown>
   if (state.kind === "committed") return resultOf(use, state.result);
   // The ticket no longer exists. If this attempt has been superseded, the error never reaches the journal. If this is the
   // newest attempt, it records the error and issues a new ticket.
-  if (state.kind === "gone") throw new TerminalError(TICKET_USED, { status: 410 });
+  if (state.kind === "gone") throw new TerminalError(TICKET_USED, { status: 410, code: TICKET_USED_CODE });
   if (state.kind === "taken") throw committedInPart(name);
   // Store the result before the commit, so that the transaction is rolled back if the result cannot be stored.
   const store = async (value: unknown): Promise<void> => {
@@ -118,7 +118,7 @@ function placeOf(ticket: string): ValuePlace {
 }
 
 export function isTicketUsed(error: unknown): boolean {
-  return terminalErrorOf(error)?.message === TICKET_USED;
+  return terminalErrorOf(error)?.code === TICKET_USED_CODE;
 }
 
 function timedOut({ name, attempts }: TicketUse): StepExhaustedError {

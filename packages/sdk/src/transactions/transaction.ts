@@ -3,7 +3,7 @@
  * steps. The first inserts a ticket (`tickets.ts`), and the second uses it (`ticket-use.ts`). See
  * docs/internals/decisions/transactions.md for the rationale.
  */
-import { TICKET_PREFIX, UNDO_PREFIX, type OptionNames } from "@holdfast/protocol";
+import { TICKET_PREFIX, UNDO_PREFIX, UNDO_TICKET_PREFIX, type OptionNames } from "@holdfast/protocol";
 
 import type { Context, RunOptions, StepContext } from "../context.ts";
 import { stepOptionsFrom } from "../context/arguments.ts";
@@ -16,7 +16,7 @@ import { shown, UsageError } from "../errors.ts";
 import { DurablePromise } from "../replay/operations.ts";
 import { checkOptionNames } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
-import { OWN_STEPS, UNDO_TICKET_PREFIX, type RunUndoStep, type StepUndo } from "../replay/undo.ts";
+import { OWN_STEPS, type RunUndoStep, type StepUndo } from "../replay/undo.ts";
 import { ISOLATION_LEVELS, type Database, type IsolationLevel, type TransactionOf } from "./database.ts";
 import { driverOf } from "./drivers/driver-of.ts";
 import { callFunction, type TransactionPlan } from "./function-call.ts";
@@ -79,10 +79,14 @@ export function transaction<Db extends Database, Output>(
   checkOptionNames(session, options, OPTIONS, "transaction");
   const { isolationLevel, readOnly, undo, ...limits } = optionsFrom(withRecordedDurations(session, options));
   const plan = { session, db: driver, name: name.toWellFormed(), isolationLevel, work: work as Plan["work"] };
-  session.environment.onStep?.(plan.name, work);
   // A stopped handler needs the rejected operation itself, which throttles a loop that ignores the error.
   if (readOnly === true || session.isStopped)
-    return session.run(plan.name, (step) => read(plan, step), limits, transaction) as Promise<Output>;
+    return session.run(
+      plan.name,
+      (step) => read(plan, step),
+      { ...limits, role: "repeatable" },
+      transaction,
+    ) as Promise<Output>;
   return start({ ...plan, tickets: Tickets.of(driver) }, limits, undo) as Promise<Output>;
 }
 
@@ -95,7 +99,14 @@ async function read(plan: TransactionPlan, step: StepContext): Promise<unknown> 
 
 type Options = TransactionOptions<unknown, unknown>;
 
-const OPTIONS: OptionNames<Options> = { ...RUN_OPTIONS, isolationLevel: true, readOnly: true };
+const OPTIONS: OptionNames<Options> = {
+  retry: RUN_OPTIONS.retry,
+  timeout: true,
+  stopTimeout: true,
+  undo: RUN_OPTIONS.undo,
+  isolationLevel: true,
+  readOnly: true,
+};
 
 function optionsFrom(given: object | undefined): Options {
   const options = stepOptionsFrom(given ?? {}) as Options;
@@ -126,11 +137,14 @@ function start(plan: Plan, limits: Limits, undo: Options["undo"]): Promise<unkno
     return Promise.prototype.then.call(step);
   };
   const steps = withTicket(plan, limits, {
-    issue: (run) => runStep(TICKET_PREFIX + name, run, limits),
+    issue: (run) => runStep(TICKET_PREFIX + name, run, { ...limits, role: "ticket" }),
     use: (run, one) =>
       runStep(name, run, {
         ...limits,
-        asksAfterTimeout: true,
+        role: "transaction",
+        verifiesOutcome: true,
+        // The undo reads the ticket, so it does nothing unless the transaction was committed.
+        undoIfUnknown: true,
         ...(undo && { undo: undoOf(plan, one, undo) }),
       }),
   });
@@ -215,8 +229,8 @@ function undoOf(plan: Plan, one: Try, given: NonNullable<Options["undo"]>): Step
   };
   const steps = async (runStep: RunUndoStep): Promise<void> => {
     await withTicket({ ...plan, name: UNDO_PREFIX + name, isUndo: true, prepare }, limits, {
-      issue: (run) => runStep(UNDO_TICKET_PREFIX + name, run, limits),
-      use: (run) => runStep(UNDO_PREFIX + name, run, { ...limits, asksAfterTimeout: true }),
+      issue: (run) => runStep(UNDO_TICKET_PREFIX + name, run, { ...limits, role: "undo-ticket" }),
+      use: (run) => runStep(UNDO_PREFIX + name, run, { ...limits, role: "undo", verifiesOutcome: true }),
     });
   };
   return { [OWN_STEPS]: steps };

@@ -9,13 +9,18 @@ import {
 } from "@holdfast/protocol";
 
 import { milliseconds } from "../definition/durations.ts";
-import type { Verifier, WebhookRequest } from "../definition/webhook-options.ts";
+import {
+  verifier,
+  type Verifier,
+  type VerifierSettings,
+  type WebhookRequest,
+} from "../definition/webhook-options.ts";
 import { hexOf, hmacMatches, requireSecrets } from "./hmac.ts";
 
 /** One signing secret, or several during a rotation. `undefined` is an error, and is allowed only to match `process.env`. */
 export type WebhookSecrets = string | undefined | ReadonlyArray<string | undefined>;
 
-export interface VerifierOptions {
+export interface VerifierOptions extends Pick<VerifierSettings, "queue"> {
   /** The secrets, or a function that returns them for each request. */
   readonly secret: WebhookSecrets | ((request: WebhookRequest) => WebhookSecrets | Promise<WebhookSecrets>);
 }
@@ -39,10 +44,10 @@ const STALE: Verification = {
  * @throws TypeError if a secret is missing, empty or not Base64.
  */
 export function verifyStandardWebhook(options: TimedVerifierOptions): Verifier {
-  warnOfUnknownOptions(options, { secret: true, tolerance: true }, "verifyStandardWebhook");
+  warnOfUnknownOptions(options, { secret: true, tolerance: true, queue: true }, "verifyStandardWebhook");
   const secretsFor = secretSource(options, "verifyStandardWebhook", standardKey);
   const isRecent = timestampCheck(options);
-  return async (request) => {
+  return verifier({ queue: options.queue }, async (request) => {
     const { headers, body } = request;
     const prefix = headers.has("svix-signature") && !headers.has("webhook-signature") ? "svix" : "webhook";
     const [id, timestamp, list] = ["id", "timestamp", "signature"].map((name) =>
@@ -55,7 +60,7 @@ export function verifyStandardWebhook(options: TimedVerifierOptions): Verifier {
     const secret = await secretsFor(request);
     if (!(await hmacMatches({ secret, content, signature, encoding: "base64" }))) return MISMATCH;
     return isRecent(timestamp, request) ? { ok: true, id } : STALE;
-  };
+  });
 }
 
 /**
@@ -64,9 +69,9 @@ export function verifyStandardWebhook(options: TimedVerifierOptions): Verifier {
  * @throws TypeError if a secret is missing or empty.
  */
 export function verifyGitHub(options: VerifierOptions): Verifier {
-  warnOfUnknownOptions(options, { secret: true }, "verifyGitHub");
+  warnOfUnknownOptions(options, { secret: true, queue: true }, "verifyGitHub");
   const secretsFor = secretSource(options, "verifyGitHub", String);
-  return async (request) => {
+  return verifier({ queue: options.queue }, async (request) => {
     const { headers, body } = request;
     const signature = valuesAfter("sha256=", [headers.get("x-hub-signature-256") ?? ""]);
     if (signature.length === 0) return missing("x-hub-signature-256");
@@ -75,7 +80,7 @@ export function verifyGitHub(options: VerifierOptions): Verifier {
     // GitHub does not sign the delivery ID. Without the hash, a captured request could take the ID of another delivery.
     const hash = hexOf(new Uint8Array(await crypto.subtle.digest("SHA-256", body), 0, 16));
     return { ok: true, id: `${headers.get("x-github-delivery") ?? ""}.${hash}` };
-  };
+  });
 }
 
 /**
@@ -84,10 +89,10 @@ export function verifyGitHub(options: VerifierOptions): Verifier {
  * @throws TypeError if a secret is missing or empty.
  */
 export function verifyStripe(options: TimedVerifierOptions): Verifier {
-  warnOfUnknownOptions(options, { secret: true, tolerance: true }, "verifyStripe");
+  warnOfUnknownOptions(options, { secret: true, tolerance: true, queue: true }, "verifyStripe");
   const secretsFor = secretSource(options, "verifyStripe", String);
   const isRecent = timestampCheck(options);
-  return async (request) => {
+  return verifier({ queue: options.queue }, async (request) => {
     const { headers, body } = request;
     const items = (headers.get("stripe-signature") ?? "").split(",");
     const [timestamp] = valuesAfter("t=", items);
@@ -96,7 +101,7 @@ export function verifyStripe(options: TimedVerifierOptions): Verifier {
     if (!(await hmacMatches({ secret, content: [`${timestamp}.`, body], signature, encoding: "hex" })))
       return MISMATCH;
     return isRecent(timestamp, request) ? { ok: true, id: eventIdIn(body) } : STALE;
-  };
+  });
 }
 
 /** Checks fixed secrets immediately, so that a process with a missing secret fails at startup. */

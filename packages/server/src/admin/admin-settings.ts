@@ -19,6 +19,7 @@ import type { Alerts } from "../alerts/alerts.ts";
 import type { EngineHistory } from "../history/engine-history.ts";
 import type { HttpHandler } from "../http/exchange.ts";
 import type { ReceiveBudget } from "../http/receive-budget.ts";
+import type { WebhookQueue } from "../ingress/webhook-queue.ts";
 import type { Kafka } from "../kafka/kafka.ts";
 import type { Sample } from "../metrics/sample.ts";
 import type { QueryHost } from "../query/query-host.ts";
@@ -76,6 +77,8 @@ export type AdminSettings = {
   };
   /** Absent if this engine runs no Kafka subscriptions. */
   readonly kafka?: Kafka;
+  /** Absent if this engine queues no webhook deliveries. */
+  readonly webhookQueue?: WebhookQueue;
   /** Absent if this engine sends no alerts. */
   readonly alerts?: Pick<Alerts, "select" | "test">;
   /** Additional sources of samples for `/metrics`, besides the engine. */

@@ -36,6 +36,7 @@ import {
 } from "./deployments/deployments.ts";
 import { listReleases } from "./deployments/releases.ts";
 import { getService, listServices } from "./deployments/services.ts";
+import { deleteEvents, listEvents, redeliverEvents } from "./events/event-routes.ts";
 import { withInspection, type AdminExchange, type AdminRoute, type AdminScope } from "./exchange.ts";
 import { getHistory } from "./history-route.ts";
 import { acknowledgeIncident, getIncident, getIncidents, unacknowledgeIncident } from "./incidents-route.ts";
@@ -46,6 +47,7 @@ import { getInvocation, getJournal, getPayload, listInvocations } from "./invoca
 import { getStepOutput } from "./invocations/step-output.ts";
 import * as kafka from "./kafka-routes.ts";
 import { deleteLimitRule, listLimitRules, pauseLimitRule, resumeLimitRule } from "./limit-rules.ts";
+import { deleteList, getListItems, listLists } from "./lists.ts";
 import { getMetrics } from "./metrics-route.ts";
 import { getQueue, listObjects } from "./objects.ts";
 import { changeAction, mayChange, refusedAction } from "./operator-actions.ts";
@@ -68,11 +70,14 @@ import { search } from "./search/search-route.ts";
 import { getCounts } from "./server-counts.ts";
 import { getConfig, getHealth, getIdentity, getLimits, getVersion } from "./server-info.ts";
 import { clearState, getState, listState, patchState, putState } from "./state.ts";
+import { deleteStreams, listStreams } from "./streams.ts";
 import { deleteTag, listTags, putTags } from "./tags.ts";
+import { checkTriggers } from "./triggers/triggers-route.ts";
 import { rollBackService } from "./versions/roll-back.ts";
 import { RollBacks, type RollBackDeps } from "./versions/roll-backs.ts";
 import { getUnserved, listSinceNames } from "./versions/routes.ts";
 import { serveVersionJobs } from "./versions/version-jobs.ts";
+import * as webhookQueue from "./webhook-queue-routes.ts";
 
 /** Responses for paths with these prefixes may be streamed, which only Node's HTTP server supports. */
 export const STREAMED_PATHS: readonly string[] = ["/backup", "/changes", "/journals", "/services/"];
@@ -115,6 +120,7 @@ export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("PATCH", "/deployments/:id", updateInEitherForm)
   .on("DELETE", "/deployments/:id", removeDeployment)
   .on("POST", "/check", checkCode)
+  .on("POST", "/check/triggers", checkTriggers)
   .on("POST", "/journals", sendJournals)
   .on("GET", "/services", listServices)
   .on("GET", "/services/:service", getService)
@@ -131,15 +137,22 @@ export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("POST", "/schedules/:name/resume", scheduleRoutes.resume)
   .on("POST", "/schedules/:name/run", scheduleRoutes.run)
   .on("POST", "/schedules/:name/backfill", scheduleRoutes.backfill)
+  .on("GET", "/events", listEvents)
+  .on("DELETE", "/events", deleteEvents)
+  .on("POST", "/events/redeliver", redeliverEvents)
   .on("GET", "/subscriptions", kafka.listSubscriptions)
   .on("POST", "/subscriptions", kafka.createSubscription)
   .on("GET", "/subscriptions/:id", kafka.getSubscription)
+  .on("PATCH", "/subscriptions/:id", kafka.updateSubscription)
   .on("DELETE", "/subscriptions/:id", kafka.deleteSubscription)
   .on("GET", "/kafka-clusters", kafka.listKafkaClusters)
   .on("POST", "/kafka-clusters", kafka.createKafkaCluster)
   .on("GET", "/kafka-clusters/:name", kafka.getKafkaCluster)
   .on("PATCH", "/kafka-clusters/:name", kafka.updateKafkaCluster)
   .on("DELETE", "/kafka-clusters/:name", kafka.deleteKafkaCluster)
+  .on("GET", "/webhook-queue", webhookQueue.listQueuedDeliveries)
+  .on("DELETE", "/webhook-queue", webhookQueue.deleteQueuedDeliveries)
+  .on("POST", "/webhook-queue/retry", webhookQueue.retryQueuedDeliveries)
   .on("GET", "/tags", listTags)
   .on("PUT", "/tags", putTags)
   .on("DELETE", "/tags", deleteTag)
@@ -166,6 +179,11 @@ export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("PUT", "/services/:service/state/:key", putState)
   .on("PATCH", "/services/:service/state/:key", patchState)
   .on("DELETE", "/services/:service/state/:key", clearState)
+  .on("GET", "/lists", listLists)
+  .on("GET", "/services/:service/lists/:key", getListItems)
+  .on("DELETE", "/services/:service/lists/:key", deleteList)
+  .on("GET", "/streams", listStreams)
+  .on("POST", "/streams/bulk-delete", deleteStreams)
   .on("GET", "/services/:service/queue/:key", getQueue)
   .on("GET", "/services/:service/promises/:key", listPromises)
   .on("GET", "/services/:service/promises/:key/:name", getPromise)
@@ -204,6 +222,7 @@ export function createAdmin(
   resumeRestarts(engine, onDefect);
   serveVersionJobs(engine, settings);
   servePartition({ ...scope, engine });
+  webhookQueue.serveWebhookQueue({ ...scope, engine });
   const identify = identifier(settings.token, settings.tokens ?? []);
   return (req, res) => {
     let form: Form = "ours";

@@ -2,7 +2,7 @@
 
 import { closestName, HoldfastError } from "@holdfast/protocol";
 
-import { parseInspected, type JsonInspection } from "../bodies/json-inspection.ts";
+import { parseInspected, REQUEST_VALUES_MAX, type JsonInspection } from "../bodies/json-inspection.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
 import { invalid, parseBody } from "../http/json-request.ts";
@@ -57,12 +57,18 @@ export function jsonOf({ body, req, inspection }: AdminExchange, valuesMax?: num
 }
 
 /** Adds the inspection of a large body. `jsonOf` reports an invalid body, so that each route chooses the error format. */
-export async function withInspection(exchange: AdminExchange): Promise<AdminExchange> {
+export async function withInspection(
+  exchange: AdminExchange,
+  valuesMax: number = REQUEST_VALUES_MAX,
+): Promise<AdminExchange> {
   const { engine, body, req } = exchange;
   try {
     return {
       ...exchange,
-      inspection: await engine.bodies.runOrReject("inspectJson", body, req.headers["content-type"]),
+      inspection: await engine.bodies.runOrReject("inspectJson", body, {
+        contentType: req.headers["content-type"],
+        valuesMax,
+      }),
     };
   } catch (error) {
     if (!(error instanceof HoldfastError) || error.code === "shutting-down") throw error;

@@ -68,6 +68,12 @@ export async function createSubscription(exchange: AdminExchange): Promise<Admin
   return { status: 201, body, headers: ["location", `subscriptions/${body.id}`] };
 }
 
+export async function updateSubscription(exchange: AdminExchange): Promise<AdminAnswer> {
+  const update = known({ sink: text, options: properties })(jsonOf(exchange), "");
+  const id = param(exchange, "id");
+  return { body: await audited(exchange, (kafka, audit) => kafka.updateSubscription(id, update, audit)) };
+}
+
 export async function deleteSubscription(exchange: AdminExchange): Promise<AdminAnswer> {
   const id = param(exchange, "id");
   return {

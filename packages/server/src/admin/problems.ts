@@ -32,6 +32,7 @@ export function problemsOf(
     // An unreachable deployment without in-flight invocations is not a problem. It may be an old version that was shut down.
     if (row !== undefined && row.live > 0) problems.push(unreachable(row, deploymentRefusals?.get(id)));
   }
+  problems.push(...rejectingWebhooks(engine));
   if (clockAheadMs >= CLOCK_AHEAD_MS_MIN) problems.push(clockAhead(clockAheadMs));
   for (const certificate of certificates) problems.push(...certificateProblems(certificate, Date.now()));
   return problems;
@@ -49,7 +50,9 @@ export function identityOf({
   receiver = "",
   subscription,
   partition,
+  webhook,
 }: Problem): string {
+  if (webhook !== undefined) return `${code} ${webhook.service}/${webhook.handler}`;
   return `${code} ${deployment} ${certificate} ${code === "degraded" ? message : (subscription ?? partition ?? receiver)}`;
 }
 
@@ -106,6 +109,20 @@ function unreachable(
         : `The handlers ${where} (${services}) are running but reject requests from this server; ${waiting}. ${refusal}`,
     deployment: id,
   };
+}
+
+function rejectingWebhooks(engine: EngineAccess): Problem[] {
+  return engine.verifications.rejections
+    .persistent(engine.now())
+    .filter(
+      ({ service, handler }) => engine.tables.service(service)?.handlers.get(handler)?.verifies === true,
+    )
+    .map(({ service, handler, count, firstAt, message }) => ({
+      code: "webhook-deliveries-rejected",
+      message: `The webhook ${service}/${handler} has rejected the last ${count} deliveries, and has accepted none since ${iso(firstAt)}. Last error: ${message}`,
+      since: iso(firstAt),
+      webhook: { service, handler },
+    }));
 }
 
 function clockAhead(aheadMs: number): Problem {

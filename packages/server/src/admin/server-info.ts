@@ -48,6 +48,7 @@ export function ownHealth({ engine, settings }: Pick<AdminExchange, "engine" | "
     },
     memory: { residentBytes: process.memoryUsage.rss() },
     ...(disk === undefined ? {} : { disk }),
+    ...(engine.diskBudget === undefined ? {} : { data: engine.diskBudget.usage }),
     ...pausesIn(engine.tables),
     ...(settings.incidents === undefined ? {} : { incidents: settings.incidents.counts() }),
     problems: settings.problems?.() ?? problemsOf(engine),

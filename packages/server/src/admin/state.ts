@@ -22,8 +22,8 @@ import { mergePages } from "./partitions/merge-runs.ts";
 import { hiddenValue, seesPayloads } from "./payloads.ts";
 
 type Entry = readonly [name: string, value: Uint8Array];
-type Address = { readonly service: string; readonly key: string; readonly scope?: string };
-/** Only "clear" deletes the key's lists. */
+export type Address = { readonly service: string; readonly key: string; readonly scope?: string };
+/** "clear" deletes all lists of the key, and "patch" deletes those that it names. */
 type Mode = "patch" | "replace" | "clear";
 
 const PAGE_DEFAULT = 100;
@@ -37,14 +37,17 @@ export async function listState(exchange: AdminExchange): Promise<AdminAnswer> {
   const { engine } = exchange;
   const service = param(exchange, "service");
   const { limit, cursor, scope } = readQuery(exchange, "limit", "cursor", "scope");
-  requireState(exchange, service);
   requireScope(scope);
   const pageSize = Math.max(1, queryCount(limit, "limit", PAGE_DEFAULT, PAGE_MAX));
   // Start right after the last key of the previous page. No string sorts between a key and that key with a NUL appended.
   const from =
     cursor === undefined ? objectKey(service, "", scope) : `${objectKey(service, cursor, scope)}\u0000`;
   const pages = await askAll(engine, STATE_KEYS, { from, to: objectKey(service, "\uffff", scope), pageSize });
-  return { body: mergePages(pages, pageSize, ({ key }) => key) };
+  const body = mergePages(pages, pageSize, ({ key }) => key);
+  // The keys of a removed service are listed too.
+  if (cursor === undefined && body.items.every(({ version }) => version === 0))
+    requireState(exchange, service);
+  return { body };
 }
 
 type KeyRange = { readonly from: string; readonly to: string; readonly pageSize: number };
@@ -111,7 +114,16 @@ async function changeFromBody(exchange: AdminExchange, mode: Mode): Promise<Admi
     given.oversized,
     stateRow(exchange, address)?.state.values(),
   );
-  return change(exchange, address, given, mode);
+  const removedLists: string[] = [];
+  const lists = stateRow(exchange, address)?.lists;
+  if (lists !== undefined) {
+    let steps = 0;
+    for (const [name, value] of eachEdit(given.edits)) {
+      if (value === undefined && lists.has(name)) removedLists.push(name);
+      if (++steps % ENTRIES_PER_STEP === 0) await engine.pause();
+    }
+  }
+  return changeState(exchange, address, given, mode, removedLists);
 }
 
 /** Returns the entries that result from applying the edits to `base`. Pauses regularly if there are many. */
@@ -137,19 +149,21 @@ export async function editedEntries(
 export function clearState(exchange: AdminExchange): Promise<AdminAnswer> {
   const { expectedVersion, scope } = readQuery(exchange, "expectedVersion", "scope");
   const address = requireAddress(exchange, { scope });
-  const version =
-    expectedVersion === undefined
-      ? undefined
-      : queryCount(expectedVersion, "expectedVersion", 0, STATE_VERSION_MAX);
-  return change(exchange, address, { expectedVersion: version, edits: new Uint8Array(0) }, "clear");
+  const change = { expectedVersion: versionInQuery(expectedVersion), edits: new Uint8Array(0) };
+  return changeState(exchange, address, change, "clear");
+}
+
+export function versionInQuery(text: string | undefined): number | undefined {
+  return text === undefined ? undefined : queryCount(text, "expectedVersion", 0, STATE_VERSION_MAX);
 }
 
 /** Computes the new state from the current state, and proposes it on the condition that the state version has not changed. */
-async function change(
+export async function changeState(
   exchange: AdminExchange,
   address: Address,
   { expectedVersion, edits }: StateChange,
   mode: Mode,
+  removedLists: readonly string[] = [],
 ): Promise<AdminAnswer> {
   const { engine } = exchange;
   for (let tries = 1; ; tries++) {
@@ -163,6 +177,7 @@ async function change(
       expectedVersion: version,
       ...edited,
       ...(mode === "clear" && row?.lists !== undefined ? { clearsLists: true } : {}),
+      ...(removedLists.length === 0 ? {} : { removedLists }),
     });
     if (outcome.ok) {
       const body: StateChangeResponse = { version: outcome.detail?.version ?? version + 1 };
@@ -180,7 +195,9 @@ export function requireAddress(
 ): Address {
   const service = param(exchange, "service");
   const key = param(exchange, "key");
-  requireState(exchange, service);
+  // State outlives its service, and must remain visible and erasable.
+  const version = exchange.engine.tables.objects.get(objectKey(service, key, scope))?.stateVersion ?? 0;
+  if (version === 0) requireState(exchange, service);
   requireKey(service, key, exchange.settings.keyBytesMax);
   return { service, key, ...requireScope(scope) };
 }

@@ -92,6 +92,7 @@ before(async () => {
   harness = await QueryHarness.start(t, [cart, shop, approval], { "admin.tokens": tokens });
   await harness.call("/shop/order", `${CANARY} tea`, { "x-note": CANARY });
   await harness.call("/shop/refuse", CANARY);
+  await harness.call("/restate/events/noted", CANARY);
   const run = await harness.send("/approval/a1/run");
   await fetch(`${harness.server.ingressUrl}/restate/promises/approval/a1/decision/resolve`, {
     method: "POST",
@@ -178,6 +179,7 @@ describe("every route", () => {
     assert.deepEqual(
       new Set(shownTo["operator"]),
       new Set([
+        "GET /events",
         "GET /schedules",
         "GET /schedules/{name}",
         "GET /invocations/{id}",

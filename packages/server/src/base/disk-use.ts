@@ -1,4 +1,4 @@
-import { statfsSync } from "node:fs";
+import { readdirSync, statfsSync, statSync } from "node:fs";
 import { readdir, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -35,6 +35,22 @@ export function diskSpace(directory: string): DiskSpace | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** Returns the `usedBytes` of `diskUse` synchronously. A directory that cannot be read counts as empty. */
+export function usedBytesSync(directory: string): number {
+  let total = 0;
+  for (const each of [directory, join(directory, "log")]) {
+    try {
+      for (const name of readdirSync(each)) {
+        const found = statSync(join(each, name), { throwIfNoEntry: false });
+        if (found?.isFile() === true) total += found.size;
+      }
+    } catch {
+      // If the disk is failing, the engine reports its own write errors.
+    }
+  }
+  return total;
 }
 
 /** Sums the sizes of the files directly inside a directory. Files may be deleted concurrently. */

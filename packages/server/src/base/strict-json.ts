@@ -2,6 +2,7 @@
 
 export type JsonProblem = string;
 
+const SPACE = 0x20;
 const QUOTE = 0x22;
 const COMMA = 0x2c;
 const COLON = 0x3a;
@@ -56,6 +57,45 @@ export function excessOf(text: string, depthMax: number): "depth" | "keys" | und
     }
   }
   return undefined;
+}
+
+/**
+ * Counts the keys and values of a document without parsing it, which would take about a hundred bytes of memory for each
+ * value. Also returns the text of the top-level `field`, or "". `text` need not be valid JSON.
+ */
+export function measureJson(
+  text: string,
+  field: string,
+): { readonly values: number; readonly fieldText: string } {
+  const name = JSON.stringify(field);
+  let [values, depth, previous, stringAt, fieldFrom, fieldTo] = [1, 0, 0, 0, 0, 0];
+  for (let at = 0; at < text.length; at++) {
+    const unit = text.charCodeAt(at);
+    if (unit <= SPACE) continue;
+    const isClosing = unit === CLOSE_BRACE || unit === CLOSE_BRACKET;
+    const isFirstMember = (previous === OPEN_BRACE || previous === OPEN_BRACKET) && !isClosing;
+    if (isFirstMember || unit === COMMA || unit === COLON) values += 1;
+    if (depth === 1 && unit === COLON && text.startsWith(name, stringAt)) fieldFrom = at + 1;
+    if (depth === 1 && (isClosing || unit === COMMA) && fieldTo < fieldFrom) fieldTo = at;
+    if (unit === OPEN_BRACE || unit === OPEN_BRACKET) depth += 1;
+    else if (isClosing) depth -= 1;
+    else if (unit === QUOTE) [stringAt, at] = [at, endOfString(text, at)];
+    previous = unit;
+  }
+  return { values, fieldText: text.slice(fieldFrom, fieldTo) };
+}
+
+/** Returns true if the arrays and objects at one nesting level have at least `max` commas. `text` need not be valid JSON. */
+export function hasMoreMembers(text: string, level: number, max: number): boolean {
+  let [depth, commas] = [0, 0];
+  for (let at = 0; at < text.length && commas < max; at++) {
+    const unit = text.charCodeAt(at);
+    if (unit === QUOTE) at = endOfString(text, at);
+    else if (unit === OPEN_BRACE || unit === OPEN_BRACKET) depth += 1;
+    else if (unit === CLOSE_BRACE || unit === CLOSE_BRACKET) depth -= 1;
+    else if (unit === COMMA && depth === level) commas += 1;
+  }
+  return commas >= max;
 }
 
 /** Like `excessOf`, but returns a phrase for an error message, such as "is nested deeper than …". */

@@ -1,10 +1,10 @@
 /** Parses and validates the body of a request that sends a list of events. */
 
 import {
+  EVENT_LIST_MAX,
   HoldfastError,
   isExactNumber,
   oversizedNumbers,
-  requireListLength,
   requireValidEvent,
   roundedInteger,
   stringifyExactJson,
@@ -12,7 +12,8 @@ import {
   type EncodedEvent,
 } from "@holdfast/protocol";
 
-import { parseBody, rejectOversized } from "../http/json-request.ts";
+import { hasMoreMembers } from "../base/strict-json.ts";
+import { bodyText, parseBody, rejectOversized } from "../http/json-request.ts";
 import { checkInput } from "./input-check.ts";
 
 export type EventListRequest = {
@@ -26,11 +27,13 @@ const TEXT_FIELDS = new Set(["name", "key", "id", "scope", "base64"]);
 
 /** Throws if any event is invalid. `details.index` identifies that event. */
 export function parseEventList(body: Uint8Array, request: EventListRequest): EncodedEvent[] {
+  // Count the entries first, because parsing millions of them takes seconds.
+  if (hasMoreMembers(bodyText(body, request.contentType), 2, EVENT_LIST_MAX))
+    throw invalid(`the list has too many events: the limit is ${EVENT_LIST_MAX}. Send several lists`);
   const list = (parseBody(body, request.contentType) ?? {}) as { readonly events?: unknown };
   const { events } = list;
   if (!Array.isArray(events) || Object.keys(list).length > 1)
     throw invalid('the body must have the form { "events": [...] }, without other fields');
-  requireListLength(events.length);
   rejectOversized(roundedInteger(body));
   return events.map((entry: unknown, index) => {
     try {

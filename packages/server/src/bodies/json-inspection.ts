@@ -1,12 +1,12 @@
 /**
  * Checks a large request to one of the server's own APIs before the main thread parses it. The time that parsing takes
- * depends on the number of values, so the main thread does not parse a request that has too many.
+ * depends on the number of values, and so does its memory, so no thread parses a request that has too many.
  */
 
-import { HoldfastError, isExactNumber, oversizedNumbers, stringifyExactJson } from "@holdfast/protocol";
+import { HoldfastError, oversizedNumbers, stringifyExactJson } from "@holdfast/protocol";
 
-import { decodeUtf8 } from "../base/strict-json.ts";
-import { invalid, parseBody, parseRequest } from "../http/json-request.ts";
+import { decodeUtf8, measureJson } from "../base/strict-json.ts";
+import { bodyText, invalid, parseBody, parseRequest } from "../http/json-request.ts";
 
 /** The maximum number of keys and values in a request. The largest input of a schedule has fewer. */
 export const REQUEST_VALUES_MAX = 200_000;
@@ -18,17 +18,25 @@ export type JsonInspection = {
   readonly inputBytes: number;
 };
 
-/** Throws the same errors as `parseBody`. */
-export function inspectJson(body: Uint8Array, contentType: string | undefined): JsonInspection {
+/** Throws the same errors as `parseBody`, but does not parse a body that has more than `valuesMax` keys and values. */
+export function inspectJson(
+  body: Uint8Array,
+  { contentType, valuesMax }: { readonly contentType: string | undefined; readonly valuesMax: number },
+): JsonInspection {
+  const { values, fieldText } = measureJson(bodyText(body, contentType), "input");
+  if (values > valuesMax) return { values, inputBytes: Buffer.byteLength(fieldText) };
   const value = parseBody(body, contentType);
   const hasInput = typeof value === "object" && value !== null && "input" in value;
   return {
-    values: countValues(value),
+    values,
     inputBytes: hasInput ? Buffer.byteLength(JSON.stringify(value.input)) : 0,
   };
 }
 
-/** Like `parseBody`, but does not repeat the checks of `inspectJson`. `inspection` is its result or its error. */
+/**
+ * Like `parseBody`, but does not repeat the checks of `inspectJson`. `inspection` is its result or its error,
+ * for the same `valuesMax`.
+ */
 export function parseInspected(
   body: Uint8Array,
   inspection: JsonInspection | HoldfastError,
@@ -62,12 +70,4 @@ export type EncodedValue = { readonly json: Uint8Array; readonly oversized: read
 export function encodedValueOf(value: unknown): EncodedValue {
   const text = stringifyExactJson(value);
   return { json: new TextEncoder().encode(text), oversized: oversizedNumbers(text) };
-}
-
-function countValues(value: unknown): number {
-  if (typeof value !== "object" || value === null || isExactNumber(value)) return 1;
-  const members: readonly unknown[] = Array.isArray(value) ? value : Object.values(value);
-  let count = Array.isArray(value) ? 1 : 1 + members.length;
-  for (const member of members) count += countValues(member);
-  return count;
 }

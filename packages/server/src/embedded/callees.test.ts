@@ -142,7 +142,7 @@ test("an operator decides whether to restart after a cleanup, which is never the
   const { before, again } = await prepare(t, body, { cancellation: "strict" });
   assert.deepEqual(before, ["release", "next"]);
   await assert.rejects(again(), { code: "restart-unsafe" });
-  assert.deepEqual(await again({ fromCommand: "all-failed" }), ["slow", "bad"]);
+  assert.deepEqual(await again({ fromCommand: "failed", others: "rerun" }), ["slow", "bad"]);
 });
 
 test("a failed caller with an abandoned step gives up the slot that its callee needs", async () => {
@@ -206,7 +206,11 @@ for (const source of ["a callee", "the handler"])
     };
     const { again, log } = await prepare(t, body, { cancellation: "strict" });
     await assert.rejects(again(), { code: "restart-unsafe" });
-    assert.equal(await again({ fromCommand: "all-failed" }), "slow");
+    await assert.rejects(again({ fromCommand: "all-failed" }), { code: "restart-unsafe" });
+    assert.equal(
+      await again({ fromCommand: "failed", rerun: ["reset status"], keep: ["earlier steps"] }),
+      "slow",
+    );
     assert.deepEqual(log.slice(-2), ["switch slow", "reset status"]);
   });
 

@@ -7,7 +7,7 @@ import { z } from "zod";
 
 import { performAction } from "../admin/actions/invocation-actions.ts";
 import { createTestEngine } from "./test-engine.ts";
-import { Bank, FROM_FAILED, restart, restartFailures } from "./testing/bank.ts";
+import { Bank, FROM_FAILED, questionsOf, restart, restartFailures } from "./testing/bank.ts";
 import { rowOf, statusOf } from "./testing/semantics-harness.ts";
 
 const ORDER = { account: "ada", address: { zip: "bad", town: "Ulm" } };
@@ -29,6 +29,7 @@ async function ran(t, order, input = ORDER) {
     checked: async (ctx, { account, address }) => {
       if (address.zip !== "bad") await bank.charge(ctx, "post");
       await bank.charge(ctx, account);
+      await ship(ctx, address);
     },
     undone: async (ctx, { account, address }) =>
       void [await bank.charge(ctx, account, { undo: () => {} }), await ship(ctx, address)],
@@ -80,7 +81,7 @@ const WAYS = {
 for (const [name, order] of Object.entries(WAYS)) {
   test(`the order ships to the corrected address, and the card is charged once: ${name}`, async (t) => {
     const { bank, shipped, again, id } = await ran(t, order);
-    assert.equal(await again(id, MENDED), "value");
+    assert.equal(await again(id, { ...MENDED, others: "keep" }), "value");
     assert.equal(await again(id, MENDED), "value", "asking twice restarts once");
     await assert.rejects(again(id, { ...FROM_FAILED, patch: { account: "bob" } }), /with a different input/);
     assert.deepEqual([bank.charged, shipped], [["ada"], [{ zip: "89073", town: "Ulm" }]]);
@@ -140,7 +141,7 @@ test("calls that differ only in their inputs are not given different inputs", as
   const id = await send(ORDER);
   await assert.rejects(
     again(id, { action: "restart", patch: MENDED.patch }),
-    /cannot be distinguished from others/,
+    /cannot be recognized after the edit/,
   );
 });
 
@@ -175,7 +176,7 @@ test("one patch fixes many invocations, each keeps its other fields, and those t
   const { steps } = await restartFailures(engine, { request: MENDED, dryRun: true });
   assert.deepEqual(
     steps.find(({ name }) => name === "ship"),
-    { name: "ship", kept: 0, again: 2, sameKey: 0 },
+    { name: "ship", choiceName: "ship", kept: 0, again: 2, failed: 2, sameKey: 0 },
   );
   assert.equal((await restartFailures(engine, { request: MENDED })).done, 2);
   assert.deepEqual(
@@ -189,7 +190,7 @@ test("one patch fixes many invocations, each keeps its other fields, and those t
 
 const OTHER_ACCOUNT = { ...FROM_FAILED, patch: { account: "bob", ...MENDED.patch } };
 
-/** Each case lists what the handler does before shipping fails, the restart request, and the expected rejection. */
+/** Each case lists what the handler does before shipping fails, the restart request, and the expected questions. */
 const UNSAFE = {
   "a step that has charged would get another name": [
     async (ctx, order, { parts, bank }) => [
@@ -197,48 +198,49 @@ const UNSAFE = {
       await bank.charge(ctx, order.account),
     ],
     OTHER_ACCOUNT,
-    /step `charge ada` may have taken effect, and its name contains "ada"/,
+    ["old-value: parts/nothing", "cannot-keep: charge ada"],
   ],
   "a call that has charged would go to another key": [
     (ctx, { account }, { wallet }) => ctx.call(wallet.charge, account),
     OTHER_ACCOUNT,
-    /wallet\/ada\/charge may have taken effect, and its name contains "ada"/,
+    ["cannot-keep: wallet/charge"],
   ],
   "a call that has charged would get another idempotency key": [
     (ctx, order, { parts }) => ctx.call(parts.charge, order, { idempotencyKey: `pay:${order.account}` }),
     OTHER_ACCOUNT,
-    /parts\/charge may have taken effect, and its name contains "ada"/,
+    ["cannot-keep: parts/charge"],
   ],
   "a callee would change its state again": [
     (ctx, order, { wallet }) => ctx.call(wallet.debit, order.account, order),
     MENDED,
-    /write the state `debits` again/,
+    ["old-value: wallet/debit"],
   ],
   "a send with the old input is still to come": [
     (ctx, order, { parts }) => ctx.send(parts.charge, order, { delay: "1d" }),
     MENDED,
-    /is still in flight with the old input/,
+    ["old-value: parts/charge"],
   ],
   "what was sent has refunded its charge": [
     (ctx, order, { parts }) => ctx.send(parts.undone, order),
     MENDED,
-    /has failed. Restart it first/,
+    ["old-value: parts/undone"],
   ],
 };
 
 const beforeShipping = (first) => (given) => async (ctx, order) =>
   void [await first(ctx, order, given), await given.ship(ctx, order.address)];
 
-for (const [name, [first, request, message]] of Object.entries(UNSAFE)) {
-  test(`an edit is rejected if ${name}`, async (t) => {
+for (const [name, [first, request, questions]] of Object.entries(UNSAFE)) {
+  test(`an edit needs a choice if ${name}`, async (t) => {
     const { again, id } = await ran(t, beforeShipping(first));
-    await assert.rejects(again(id, request), { code: "restart-unsafe", message });
+    assert.deepEqual(await questionsOf(again(id, request)), questions);
   });
 }
 
-test("two restart requests fix a sender and the call it sent, and the refunded charge is repeated once", async (t) => {
+test("one bulk restart fixes a sender and the call it sent, and the refunded charge is repeated once", async (t) => {
   const { engine, bank } = await ran(t, beforeShipping(UNSAFE["what was sent has refunded its charge"][0]));
-  for (const done of [1, 1, 0]) assert.equal((await restartFailures(engine, { request: MENDED })).done, done);
+  const request = { ...MENDED, others: "keep" };
+  for (const done of [2, 0]) assert.equal((await restartFailures(engine, { request })).done, done);
   assert.deepEqual(bank.charged, ["ada", "ada"]);
 });
 
@@ -247,20 +249,20 @@ test("a delayed send that was cancelled before it ran is sent again with the edi
     t,
     beforeShipping(UNSAFE["a send with the old input is still to come"][0]),
   );
-  const { message } = await again(id, OTHER_ACCOUNT).catch((error) => error);
-  await performAction(engine.engine, rowOf(engine, message.match(/inv_\w+/g)[1]), { action: "cancel" });
-  assert.equal(await again(id, OTHER_ACCOUNT), "value");
+  const sent = [...engine.engine.tables.invocations.all()].find(([, { status }]) => status === "scheduled");
+  await performAction(engine.engine, sent[1], { action: "cancel" });
+  assert.equal(await again(id, { ...OTHER_ACCOUNT, rerun: ["parts/charge"] }), "value");
   await engine.advance("2d");
   assert.deepEqual(bank.charged, ["bob"]);
 });
 
-test("a callee that takes a different path with the edited input matches its steps by name", async (t) => {
+test("a failed callee that takes a different path with the edited input keeps its steps by name", async (t) => {
   const { bank, again, id } = await ran(
     t,
     beforeShipping((ctx, order, { parts }) => ctx.call(parts.checked, order)),
   );
   assert.equal(await again(id, MENDED), "value");
-  assert.deepEqual(bank.charged, ["ada", "post"]);
+  assert.deepEqual(bank.asked, ["ada", "post"]);
 });
 
 for (const [name, charge] of Object.entries({
@@ -275,7 +277,10 @@ for (const [name, charge] of Object.entries({
     bank.silent.add("cy");
     const id = await send({ ...ORDER, account: "cy" });
     for (const fromCommand of ["failed", 0])
-      await assert.rejects(again(id, { ...OTHER_ACCOUNT, fromCommand }), /its name contains "cy"/);
+      assert.match(
+        (await questionsOf(again(id, { ...OTHER_ACCOUNT, fromCommand }))).join(),
+        /^cannot-keep: /,
+      );
     assert.deepEqual(bank.charged, ["bob", "cy"]);
   });
 }

@@ -42,6 +42,7 @@ export function localSubscriptions(kafka: Kafka): Subscriptions {
     create: (request) => kafka.createSubscription(request, () => []),
     list: async () => kafka.subscriptions(),
     get: async (id) => kafka.subscription(id),
+    update: (id, update) => kafka.updateSubscription(id, update, () => []),
     delete: (id) => kafka.deleteSubscription(id, () => []),
   };
 }

@@ -67,6 +67,27 @@ describe("subscribers", () => {
     );
   });
 
+  it("warns of an invalid payload in ctx.emit, and of an event that lacks the key of its waits", async (t) => {
+    const lines: string[] = [];
+    t.mock.method(console, "warn", (line: string) => void lines.push(line));
+    const shop = service("shop", {
+      send: async (ctx, order: unknown) => ctx.emit(paid, { order } as never, { key: "o1" }),
+      wait: (ctx) => ctx.waitFor(tick, "k"),
+    });
+    await using engine = await createTestEngine({
+      services: [shop],
+      log: ({ message }) => void lines.push(message),
+    });
+    await engine.call(shop.send, "o1");
+    await engine.send(shop.wait);
+    await emit(engine, event("keyless"), "", 1);
+    await engine.advance("2s");
+    assert.deepEqual(lines, []);
+    await engine.call(shop.send, 7);
+    await emit(engine, tick, "", 1);
+    assert.match(lines.join(), /"order\/paid" does not match its schema.*"tick" has no key/s);
+  });
+
   it("takes idempotencyKey as the ID of an event", async () => {
     await using run = await start((ctx) => ctx.emit(tick, 1, { idempotencyKey: "once" }));
     assert.equal((await run.engine.emit(tick, 1, { idempotencyKey: "once" })).status, "PreviouslyAccepted");
@@ -132,19 +153,6 @@ describe("subscribers", () => {
     for (const count of [1, 2]) await emit(engine, tick, "", count);
     await engine.settle();
     assert.deepEqual(seen, [3, []]);
-  });
-
-  it("fails the invocation of an invalid event, but pauses a batch that also has valid ones", async () => {
-    const one = handler({ on: paid }, quiet);
-    const many = handler({ on: paid, batch: { size: 2, within: "1s" } }, quiet);
-    await using engine = await createTestEngine({ services: [service("s", { one, many })], log: quiet });
-    await emit(engine, paid, "a", { order: "a" });
-    await emit(engine, paid, "b", { order: 7 });
-    await engine.settle();
-    const rows = [...engine.engine.tables.invocations.all()].map(
-      ([, row]) => `${row.target.handler} ${row.result?.kind ?? row.status}`,
-    );
-    assert.deepEqual(rows.toSorted(), ["many paused", "one failure", "one value"]);
   });
 });
 

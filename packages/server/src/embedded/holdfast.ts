@@ -21,6 +21,7 @@ import { openDataDirectory, type DataDirectory } from "@holdfast/storage/data-di
 import { measureProblems, problemsOf } from "../admin/problems.ts";
 import { resumeRestarts } from "../admin/restart/sliced-restart.ts";
 import { sinceNames } from "../admin/versions/since-names.ts";
+import { checkStart } from "../admin/versions/unstarted-calls.ts";
 import { VersionWatch } from "../admin/versions/version-watch.ts";
 import { backUp } from "../backup/engine-backup.ts";
 import { readableOnce } from "../backup/readable-once.ts";
@@ -43,6 +44,7 @@ import type { Outbox } from "../outbox/outbox.ts";
 import { warnOfStoredSchedules } from "../schedules/stored-warnings.ts";
 import { localSubscriptions, openKafka, type KafkaOptions } from "./embedded-kafka.ts";
 import { openOutbox, type OutboxOptions } from "./embedded-outbox.ts";
+import { openWebhookQueue } from "./embedded-webhook-queue.ts";
 import { LocalClient } from "./local-client.ts";
 import { openConsole, type ConsoleOptions } from "./own-console.ts";
 
@@ -183,13 +185,11 @@ export class Holdfast extends LocalClient {
     // Warn here only if there is no console. The console's server already reports every problem.
     const outbox = await openOutbox(engine, options.outbox, own === undefined ? onWarning : () => {});
     opened.defer(() => outbox?.close());
-    const kafka = await openKafka(
-      engine,
-      options.kafka,
-      { onWarning, hasConsole: own !== undefined },
-      opened,
-    );
-    await own?.serve(engine, { store: directory.store, processMeter, outbox, kafka, versions }, opened);
+    const reporting = { onWarning, hasConsole: own !== undefined };
+    const kafka = await openKafka(engine, options.kafka, reporting, opened);
+    const webhookQueue = openWebhookQueue(engine, reporting, opened);
+    const served = { store: directory.store, processMeter, outbox, kafka, versions, webhookQueue };
+    await own?.serve(engine, served, opened);
     return new Holdfast(engine, {
       dir: options.dir,
       running: opened.move(),
@@ -219,6 +219,7 @@ export class Holdfast extends LocalClient {
       endpoints: endpointsOf(options.services, { release, interceptors, ...(log && { log }) }),
       release,
       failures: embeddedFailures(options.log),
+      checkStart,
       hadOtherCode: (url, createdAt) => url.startsWith(IN_PROCESS_SCHEME) && createdAt < openedAt,
       wasCrash: directory.wasCrash,
       hasOutbox: options.outbox !== undefined,
@@ -267,7 +268,7 @@ export class Holdfast extends LocalClient {
   }
 
   /**
-   * Returns the names that the handlers pass to `ctx.since`, and the in-flight invocations that still need each name. To
+   * Returns the `ctx.since` names that in-flight invocations have reached, and the invocations that still need each name. To
    * find those invocations, this method replays their journals.
    */
   sinceNames(): Promise<readonly SinceName[]> {

@@ -5,7 +5,6 @@ import { describe, it } from "node:test";
 
 import { service, TerminalError, workflow } from "@holdfast/sdk";
 
-import { REPORT_WORDS } from "../admin/restart/cause.ts";
 import { createTestEngine } from "./test-engine.ts";
 import { Bank, restart, restartFailures } from "./testing/bank.ts";
 import { request, rowOf, statusOf } from "./testing/semantics-harness.ts";
@@ -106,9 +105,8 @@ const SITUATIONS = [
 describe("the documentation page on identities", () => {
   const rows = [...PAGE.matchAll(/^\| (\d+) \| (.+) \| (\d+) \|$/gm)];
 
-  it("has a row for each scenario, and lists the words that identify reports", () => {
+  it("has a row for each scenario", () => {
     assert.equal(rows.length, SITUATIONS.length);
-    assert.ok(PAGE.includes(REPORT_WORDS.join(", ")));
   });
 
   for (const [, number, situation, charges] of rows) {

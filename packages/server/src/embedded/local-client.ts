@@ -89,6 +89,8 @@ export { InvocationFailedError };
 
 export type LocalCallOptions = FlowControl &
   QueueOptions & {
+    /** The path and query of a webhook's request, for its verifier. Default: the handler's path. */
+    readonly url?: string;
     /** Deduplicates calls: calls to the same handler and key with the same idempotency key run only once. */
     readonly idempotencyKey?: string;
     readonly headers?: Readonly<Record<string, string>>;
@@ -103,6 +105,7 @@ const SEND_OPTIONS: OptionNames<LocalSendOptions> = {
   ...FLOW_OPTIONS,
   idempotencyKey: true,
   headers: true,
+  url: true,
   delay: true,
 };
 
@@ -512,6 +515,7 @@ export class LocalClient {
       input,
       idempotencyKey: idempotencyKeyOption(options.idempotencyKey, this.#onWarning),
       headers: headersOption(options.headers, this.#onWarning),
+      url: options.url,
     });
     // Await only if necessary, so that other calls are proposed in the order in which they were made.
     const { key, idempotencyKey, value, headers } = prepared instanceof Promise ? await prepared : prepared;
@@ -533,9 +537,7 @@ export class LocalClient {
     const message = encodeMessage({ type: MessageType.Input, headers, value });
     const record = invokeRecord(this.#engine, call, value, { input: message, digest: undefined });
     refuseIfPaused(this.#engine.tables, record);
-    const outcome = await this.#engine.propose(
-      isDelivery ? joinRedelivery(this.#engine.tables, record) : record,
-    );
+    const outcome = await this.#engine.propose(isDelivery ? joinRedelivery(this.#engine, record) : record);
     if (!outcome.ok) throw outcomeError(outcome);
     return { id: outcome.detail?.id ?? record.id, isNew: outcome.detail?.existed !== true, isDelivery };
   }

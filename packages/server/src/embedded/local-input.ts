@@ -16,14 +16,17 @@ import {
 } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
-import { isCredentialHeader } from "../http/stored-headers.ts";
+import { headerFilter, isCredentialHeader } from "../http/stored-headers.ts";
 import {
-  deliveryHeaders,
   missingKeyHeader,
+  verificationLimits,
   VERIFIED,
+  verifierHeaders,
   verifyDelivery,
+  withoutSecrets,
   type Delivery,
 } from "../ingress/deliveries.ts";
+import { VERIFICATION_WAIT_MS } from "../invoker/verifications.ts";
 
 export type LocalInput = Delivery & { readonly value: Uint8Array; readonly headers: readonly Header[] };
 
@@ -31,13 +34,17 @@ type LocalCall = Delivery & {
   readonly service: string;
   readonly input: unknown;
   readonly headers: Readonly<Record<string, string>> | undefined;
+  readonly url: string | undefined;
 };
+
+/** Selects all headers except credentials and the headers that are reserved for the server. */
+const storedHeaders = headerFilter(["*"]);
 
 /** Returns a promise only if the handler has a verifier. `handler` is undefined if it is not registered. */
 export function prepareLocalInput(
   engine: EngineAccess,
   handler: HandlerManifest | undefined,
-  { service, key, idempotencyKey, input, headers: given }: LocalCall,
+  { service, key, idempotencyKey, input, url, headers: given }: LocalCall,
 ): LocalInput | Promise<LocalInput> {
   const bytes = handler?.isRaw === true ? requireRawBytes(input) : undefined;
   const value = encodeValue(bytes ?? input, "input");
@@ -48,13 +55,23 @@ export function prepareLocalInput(
     return { key, idempotencyKey, value, headers };
   const byName = Object.fromEntries(headers.map(([name, text]) => [name.toLowerCase(), text]));
   if (handler.verifies === true) {
-    return verifyDelivery(engine, { service, handler, key }, { headers: byName }, bytes ?? value).then(
+    const path = [service, ...(handler.kind === "plain" ? [] : [key]), handler.name];
+    const request = {
+      service,
+      handler: handler.name,
+      key,
+      url: String(url ?? "") || `/${path.map(encodeURIComponent).join("/")}`,
+      headers: verifierHeaders(byName),
+      body: bytes ?? value,
+      receivedAt: engine.now(),
+    };
+    return verifyDelivery(engine, handler, request, verificationLimits(VERIFICATION_WAIT_MS)).then(
       (delivery) => ({
         key: delivery.key,
         idempotencyKey: delivery.idempotencyKey ?? idempotencyKey,
         value,
         // The application usually forwards the headers of its own request, which may contain credentials.
-        headers: [...deliveryHeaders(byName), VERIFIED],
+        headers: [...withoutSecrets(engine.tables, { service, handler }, storedHeaders(byName)), VERIFIED],
       }),
     );
   }

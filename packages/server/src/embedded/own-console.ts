@@ -5,6 +5,7 @@ import { HoldfastError } from "@holdfast/protocol";
 import { readAdminTokens } from "../admin/operators.ts";
 import type { VersionWatch } from "../admin/versions/version-watch.ts";
 import type { Engine } from "../engine/engine.ts";
+import type { WebhookQueue } from "../ingress/webhook-queue.ts";
 import type { Kafka } from "../kafka/kafka.ts";
 import { ServerLog } from "../logging/server-log.ts";
 import type { Outbox } from "../outbox/outbox.ts";
@@ -44,6 +45,7 @@ export type OwnConsole = {
 type ServedWith = Pick<ServedParts, "store" | "processMeter"> & {
   readonly outbox: Outbox | undefined;
   readonly kafka: Kafka;
+  readonly webhookQueue: WebhookQueue;
   readonly versions: VersionWatch;
 };
 

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 
-import { object, service, TerminalError, transaction } from "@holdfast/sdk";
+import { service, TerminalError, transaction } from "@holdfast/sdk";
 
 import { performAction } from "../admin/actions/invocation-actions.ts";
 import { createTestEngine } from "./test-engine.ts";
-import { restart } from "./testing/bank.ts";
+import { Bank, FROM_FAILED, questionsOf, restart } from "./testing/bank.ts";
 import { rowOf } from "./testing/semantics-harness.ts";
 
 const UNDO_STYLES = ["none", "option", "handler"];
@@ -27,7 +27,7 @@ function newProvider() {
   };
 }
 
-/** Makes two payments and fails. Returns the payments in effect after a restart, or undefined if the restart is rejected. */
+/** Makes two payments and fails. Returns the payments in effect after a restart. The operator knows what the handler refunded. */
 async function paidAfterRestart({ styles, outcome, names, isForward }) {
   const provider = newProvider();
   let [isBroken, executions] = [true, 0];
@@ -72,12 +72,20 @@ async function paidAfterRestart({ styles, outcome, names, isForward }) {
   const { invocationId } = await engine.send(orders.place);
   await engine.advance("5m");
   isBroken = false;
-  try {
-    assert.equal(rowOf(engine, await restart(engine, invocationId)).result?.kind, "value");
-  } catch (error) {
-    if (error.code === "restart-unsafe") return undefined;
-    throw error;
-  }
+  const ownUndos = styles.filter((style, at) => style === "handler" && (at === 0 || outcome !== "rejected"));
+  if (ownUndos.length > 0)
+    assert.match((await questionsOf(restart(engine, invocationId)))[0], /^after-failure: undo pay/);
+  for (const [at, style] of styles.entries())
+    if (style === "handler" && (at === 0 || outcome !== "rejected"))
+      await performAction(engine.engine, rowOf(engine, invocationId), {
+        action: "record-outcome",
+        step: at + 1,
+        outcome: "undone",
+      });
+  assert.equal(
+    rowOf(engine, await restart(engine, invocationId, { ...FROM_FAILED, others: "rerun" })).result?.kind,
+    "value",
+  );
   return provider.paid;
 }
 
@@ -91,11 +99,7 @@ for (const names of [
         for (const isForward of styles.every((style) => style === "handler") ? [false, true] : [false]) {
           const plan = { styles, outcome, names, isForward };
           const paid = await paidAfterRestart(plan);
-          // Only an undo that the handler ran for some of the steps of one name can be ambiguous.
-          const mayBeRejected =
-            names[0] === names[1] && styles.includes("handler") && styles[0] !== styles[1];
-          if (paid !== undefined || !mayBeRejected)
-            assert.deepEqual({ ...plan, paid }, { ...plan, paid: { first: 1, second: 1 } });
+          assert.deepEqual({ ...plan, paid }, { ...plan, paid: { first: 1, second: 1 } });
         }
   });
 
@@ -113,7 +117,10 @@ test("the plan of a restart gives the outcome of each step's undo", async () => 
   const { invocationId } = await engine.send(orders.place);
   await engine.advance("1m");
   const request = { action: "restart", fromCommand: 3, dryRun: true };
-  const { plan } = await performAction(engine.engine, rowOf(engine, invocationId), request);
+  const preview = (more) =>
+    performAction(engine.engine, rowOf(engine, invocationId), { ...request, ...more });
+  assert.deepEqual(await questionsOf(preview({ others: "rerun" })), ["undone: reserve"]);
+  const { plan } = await preview({ keep: ["reserve"] });
   assert.deepEqual(
     plan.kept.map(({ undo }) => undo),
     ["succeeded", "failed", undefined],
@@ -155,15 +162,37 @@ test("an interrupted step that was undone gets a new key, also after a step of t
     });
 });
 
-test("a restart is rejected if the SDK began an undo before it received the failure of the step", async () => {
-  const step = (ctx, name, error) =>
-    ctx.run(name, () => Promise.reject(error), { retry: { attempts: 1 }, undo() {} });
-  const place = (ctx) =>
-    Promise.all([
-      step(ctx, "a", new TerminalError("declined")),
-      step(ctx, "b", new Error("connection lost")),
+test("a step is in effect once if the SDK began its undo before it received its failure", async () => {
+  const place = (ctx, provider) => {
+    const pay = ({ idempotencyKey }) => {
+      provider.pay("second", idempotencyKey);
+      if (provider.isBroken) throw new Error("connection lost");
+    };
+    return Promise.all([
+      ctx.run("a", () => provider.isBroken && Promise.reject(new TerminalError("declined")), { undo() {} }),
+      ctx.run("b", pay, { retry: { attempts: 1 }, undo: () => provider.refund("second") }),
     ]);
-  assert.equal((await cancelAndRestart(place)).code, "restart-unsafe");
+  };
+  assert.deepEqual(await cancelAndRestart(place), { first: 0, second: 1, code: undefined });
+});
+
+test("a failure that the handler caught is undone once, however often it is restarted", async () => {
+  const bank = new Bank();
+  let undos = 0;
+  const orders = service("orders", {
+    async place(ctx) {
+      await bank.charge(ctx, "ada", { undo: () => void undos++, undoIfUnknown: true }).catch(() => {});
+      await bank.charge(ctx, "cy");
+      await bank.charge(ctx, "bob");
+    },
+  });
+  await using engine = await createTestEngine({ services: [orders], log: () => {} });
+  bank.silent.add("ada");
+  bank.refused.add("bob");
+  const { invocationId } = await engine.send(orders.place);
+  await engine.advance("1m");
+  for (let i = 0; i < 2; i++) await restart(engine, invocationId);
+  assert.deepEqual([undos, bank.asked.join()], [1, "ada,ada,cy,bob,bob,bob"]);
 });
 
 test("an undone transaction does not keep a restart from generating new UUIDs", async () => {
@@ -193,7 +222,7 @@ test("a transaction runs again in a restart if its undo succeeded with a second 
   assert.equal(undos, 2);
 });
 
-test("a restart is rejected if the handler continued after its own undo step", async () => {
+test("a restart asks if the handler reversed a step before it threw its own error", async () => {
   const place = async (ctx, provider) => {
     await ctx.run("hold", () => 1, { undo() {} });
     await ctx.run("pay", ({ idempotencyKey }) => provider.pay("first", idempotencyKey));
@@ -205,17 +234,23 @@ test("a restart is rejected if the handler continued after its own undo step", a
   assert.equal((await cancelAndRestart(place)).code, "restart-unsafe");
 });
 
-test("a restart from the beginning is rejected if it would repeat a state change that ran concurrently with the first step", async () => {
-  const counter = object("counter", {
-    async add(ctx) {
-      const reserved = ctx.run("reserve", () => 1, { undo() {} });
-      ctx.state.set("count", ((await ctx.state.get("count")) ?? 0) + 1);
-      await reserved;
-      await ctx.run("ship", () => Promise.reject(new TerminalError("out of stock")));
+test("a large restart uses the result that an operator recorded for a lost response", async () => {
+  const bank = new Bank();
+  const orders = service("orders", {
+    async place(ctx) {
+      for (let i = 0; i < 30; i++) await ctx.run("count", () => i);
+      return bank.charge(ctx);
     },
   });
-  await using engine = await createTestEngine({ services: [counter], log: () => {} });
-  const { invocationId } = await engine.send(counter.add, "a");
+  await using engine = await createTestEngine({
+    services: [orders],
+    settings: { sliceSize: 1 },
+    log: () => {},
+  });
+  bank.silent.add("ada");
+  const { invocationId, act } = await engine.send(orders.place);
   await engine.advance("1m");
-  await assert.rejects(restart(engine, invocationId), { code: "restart-unsafe" });
+  await act("record-outcome", { step: "charge ada", outcome: "done", value: "receipt" });
+  assert.equal(await engine.handle(await restart(engine, invocationId)).attach(), "receipt");
+  assert.deepEqual(bank.asked, ["ada", "ada"]);
 });

@@ -14,7 +14,7 @@ import {
 
 import { performAction } from "../admin/actions/invocation-actions.ts";
 import { createTestEngine, TestEngine } from "./test-engine.ts";
-import { Bank, FROM_FAILED, restart } from "./testing/bank.ts";
+import { Bank, FROM_FAILED, questionsOf, restart } from "./testing/bank.ts";
 import { rowOf } from "./testing/semantics-harness.ts";
 import { emit, leftovers, readNow } from "./testing/stream-harness.ts";
 
@@ -29,14 +29,15 @@ async function open(body, { input = null as unknown, settings = {} } = {}) {
   const mail = service("mail", {
     send: handler({ on: shipped }, (ctx: Context, what) => ctx.run("send", () => void received.push(what))),
   });
+  const payments = service("payments", { charge: (ctx) => bank.charge(ctx) });
   const shop = object("shop", {
     run: (ctx, given) =>
-      body({ ctx, given, log: ctx.state.list("log"), pay: (...rest) => bank.charge(ctx, ...rest) }),
+      body({ ctx, given, payments, log: ctx.state.list("log"), pay: (...rest) => bank.charge(ctx, ...rest) }),
     add: async (ctx, item: string) => ctx.state.list("log").append(item),
     set: async (ctx) => ctx.state.set("price", 2),
     items: (ctx) => ctx.state.list("log").read(),
   });
-  const engine = await createTestEngine({ services: [mail, shop], settings, log: () => {} });
+  const engine = await createTestEngine({ services: [mail, payments, shop], settings, log: () => {} });
   const { invocationId: id } = await engine.send(shop.run, "k", input);
   await engine.advance("1m");
   return {
@@ -94,7 +95,7 @@ describe("a restart from the failed step", () => {
     assert.deepEqual(await site.restart(), ["late"]);
   });
 
-  it("treats a stream write and an append in a catch block as error handling", async () => {
+  it("asks about an append in a catch block, but not about a stream write", async () => {
     await using site = await open(({ ctx, log, pay }) =>
       pay().catch((error) => {
         ctx.stream("out").write("failed");
@@ -102,7 +103,8 @@ describe("a restart from the failed step", () => {
         throw error;
       }),
     );
-    await site.restart();
+    assert.deepEqual(await questionsOf(site.restart()), ["after-failure: list log"]);
+    await site.restart({ ...FROM_FAILED, rerun: ["list log"] });
     assert.deepEqual(await site.items(), ["failed"]);
   });
 
@@ -123,18 +125,15 @@ describe("a restart from the failed step", () => {
     await write(given);
     await given.pay();
   };
+  const REREAD = { ...FROM_FAILED, rereadState: true };
   const UNSAFE = {
-    "append to the list `log` a second time": afterRead(({ log }) => log.append("a")),
     "clear the list `log` a second time": afterRead(({ log }) => log.read().then(() => log.clear())),
-    "and the event has no ID": afterRead(({ ctx }) => ctx.emit(shipped, "o1")),
-    "and the event's ID may change": afterRead(async ({ ctx }) =>
-      ctx.emit(shipped, "o1", { id: String(await ctx.date.now()) }),
-    ),
+    "clear all state a second time": afterRead(({ ctx }) => [ctx.state.clearAll(), ctx.state.set("a", 1)]),
     "cleared the list `log` after its failure": async ({ log, pay }) => {
       log.append("a");
       await pay().finally(() => log.clear());
     },
-    "receive event `tick` again": async ({ ctx, pay }) => {
+    "event `tick` may be a response to step `charge bob`": async ({ ctx, pay }) => {
       await pay("bob", { undo: () => {} });
       await ctx.waitFor(tick, "k");
       await pay();
@@ -145,7 +144,7 @@ describe("a restart from the failed step", () => {
       await using site = await open(body);
       await emit(site.engine, tick, "k", 1);
       await site.engine.call(site.shop.set, "k");
-      await assert.rejects(site.restart(), { code: "restart-unsafe", message: new RegExp(reason) });
+      await assert.rejects(site.restart(REREAD), { code: "restart-unsafe", message: new RegExp(reason) });
     });
   }
 
@@ -153,27 +152,59 @@ describe("a restart from the failed step", () => {
     await using site = await open(afterRead(({ log }) => log.clear()));
     await site.engine.call(site.shop.add, "k", "late");
     await site.engine.call(site.shop.set, "k");
-    await assert.rejects(site.restart(), { code: "restart-unsafe", message: /clear the list `log`/ });
+    await site.restart(REREAD);
     assert.deepEqual(await site.items(), ["late"]);
   });
 
-  it("sends an event again only while its ID is retained", async () => {
-    const body = afterRead(({ ctx }) => ctx.emit(shipped, "o1", { id: "e1" }));
-    await using site = await open(body);
-    await site.engine.call(site.shop.set, "k");
-    await site.restart();
-    assert.deepEqual(site.received, ["o1"]);
-    await using late = await open(body, { settings: { eventRetentionMs: 1_000 } });
-    await late.engine.call(late.shop.set, "k");
-    await assert.rejects(late.restart(), { message: /no longer retained/ });
+  it("does not let the handler read its own append after an undone step", async () => {
+    await using site = await open(async ({ log, pay }) => {
+      await pay("bob", { undo() {} });
+      if ((await log.read()).includes("order")) return;
+      log.append("order");
+      await pay();
+    });
+    await assert.rejects(site.restart(), { code: "restart-unsafe", message: /see its own later changes/ });
   });
 
-  it("rejects an edit of an input that was appended", async () => {
+  it("keeps later updates if a write or a clear followed an undone step", async () => {
+    await using site = await open(async ({ ctx, log, pay }) => {
+      await pay("bob", { undo() {} });
+      ctx.state.set("price", 1);
+      log.clear();
+      await pay();
+      return ctx.state.get("price");
+    });
+    await site.engine.call(site.shop.set, "k");
+    await site.engine.call(site.shop.add, "k", "late");
+    assert.deepEqual([await site.restart(), await site.items()], [2, ["late"]]);
+  });
+
+  it("repeats neither events nor appends when it reads the state again", async () => {
+    await using site = await open(afterRead(({ ctx, log }) => [ctx.emit(shipped, "o1"), log.append("a")]));
+    await site.engine.call(site.shop.set, "k");
+    assert.deepEqual(await questionsOf(site.restart()), ["state-changed: state price"]);
+    await site.restart(REREAD);
+    assert.deepEqual([site.received, await site.items()], [["o1"], ["a"]]);
+  });
+
+  it("gives a callee its own ID if it is issued together with a kept event", async () => {
+    await using site = await open(async ({ ctx, pay, payments }) => {
+      await pay("bob", { undo() {} });
+      ctx.emit(shipped, "o1");
+      const call = ctx.call(payments.charge);
+      await call;
+      return call.invocationId;
+    });
+    assert.match(await site.restart(), /^inv_/);
+  });
+
+  it("asks about an edit of an input that was appended", async () => {
     const body = async ({ log, given, pay }) => [log.append(given.name), await pay()];
     await using site = await open(body, { input: { name: "old" } });
-    await assert.rejects(site.restart({ ...FROM_FAILED, patch: { name: "new" } }), {
-      message: /append to the list/,
-    });
+    const edit = { ...FROM_FAILED, patch: { name: "new" } };
+    assert.deepEqual(await questionsOf(site.restart(edit)), ["old-value: list log"]);
+    await site.restart({ ...edit, others: "rerun" });
+    assert.deepEqual(await site.items(), ["old", "new"]);
   });
 });
 
@@ -209,10 +240,10 @@ describe("a restart from the start", () => {
     await using engine = await TestEngine.open({ services: [] }, { endpoints });
     for (const count of [1, 2]) await emit(engine, tick, "", count);
     await engine.advance("1m");
-    await restart(engine, id, { action: "restart", fromCommand: 0, input: [10, 20, 30] });
+    await restart(engine, id, { action: "restart", fromCommand: 0, input: [10, 20] });
     assert.deepEqual(batches, [
       [1, 2],
-      [10, 20, 30],
+      [10, 20],
     ]);
   });
 });

@@ -3,12 +3,13 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { describe, it } from "node:test";
 
+import { restartOf } from "@holdfast/engine";
 import { handler, object, service, TerminalError } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { createTestEngine } from "./test-engine.ts";
-import { Bank, restart, restartFailures } from "./testing/bank.ts";
-import { Gate, request, statusOf } from "./testing/semantics-harness.ts";
+import { Bank, FROM_FAILED, questionsOf, restart, restartFailures } from "./testing/bank.ts";
+import { Gate, request, rowOf, statusOf } from "./testing/semantics-harness.ts";
 
 const ALL = ["a", "b", "c", "d"];
 const undo = () => {};
@@ -27,7 +28,7 @@ async function open(body) {
         bank,
         payments,
         pay: (...rest) => bank.charge(ctx, ...rest),
-        note: (name) => ctx.run(name, () => {}),
+        note: (name, options) => ctx.run(name, () => {}, options),
       }),
     hold: (ctx) => ctx.sleep("1h"),
   });
@@ -56,7 +57,7 @@ const CASES = {
   "concurrent steps followed by a report": {
     body: async ({ pay, note }) => {
       const results = await Promise.allSettled(ALL.map((each) => pay(each)));
-      await note("report");
+      await note("report", { repeatable: true });
       giveUpOn(results);
     },
     refused: "b",
@@ -85,7 +86,7 @@ const CASES = {
       giveUpOn(results);
     },
     refused: "bd",
-    asked: "bcde",
+    asked: "bd",
     charged: "abcde",
   },
   "a rejected payment that succeeded with another card": {
@@ -104,7 +105,7 @@ const CASES = {
       await pay("c");
     },
     refused: "ac",
-    asked: "abcd",
+    asked: "cd",
     charged: "bcdd",
   },
   "a step concurrent with one that is undone": {
@@ -130,10 +131,11 @@ const CASES = {
       await ctx.call(payments.twice, "d");
     },
     silent: "d",
-    asked: "adfee",
+    asked: "ad",
     charged: "aabcdfee",
   },
   "a message to the customer after the failure": {
+    choices: { rerun: ["tell the customer"], keep: ["earlier steps"] },
     body: async ({ pay, note }) => {
       await pay("a");
       await pay("b").catch(async (cause) => {
@@ -146,6 +148,7 @@ const CASES = {
     charged: "ab",
   },
   "a message, and then an error thrown by the handler": {
+    choices: { others: "rerun" },
     body: ({ pay, note }) =>
       pay("a").catch(() => note("send mail").then(() => giveUpOn([{ status: "rejected" }]))),
     refused: "a",
@@ -184,7 +187,7 @@ const CASES = {
       await pay("b");
     },
     refused: "b",
-    asked: "ab",
+    asked: "b",
     charged: "ab",
   },
   "a handler that throws its own error after its payments": {
@@ -194,8 +197,110 @@ const CASES = {
       if (bank.refused.size > 0) throw new TerminalError("a mistake in the code");
     },
     refused: "x",
+    asked: "",
+    charged: "ab",
+  },
+  "a payment that the handler refunded in an ordinary step": {
+    choices: { repeatSteps: ["charge a"], rerun: ["refund"] },
+    body: ({ pay, note }) =>
+      pay("a").then(() => pay("b").catch((error) => note("refund").then(() => Promise.reject(error)))),
+    refused: "b",
+    asked: "ab",
+    charged: "aab",
+  },
+  "a second card, and then an error thrown by the handler": {
+    choices: { keep: ["charge a"] },
+    body: async ({ bank, pay }) => {
+      await pay("a").catch(() => pay("b"));
+      if (bank.refused.size > 0) throw new TerminalError("a mistake in the code");
+    },
+    refused: "a",
+    asked: "",
+    charged: "b",
+  },
+  "an answered request before a step that is undone": {
+    choices: { keep: ["received signals"] },
+    body: async ({ ctx, pay, note }) => {
+      const { id, promise } = ctx.awakeable();
+      await note("ask");
+      await pay("a", { undo });
+      ctx.resolveAwakeable(id);
+      await promise;
+      await pay("b");
+    },
+    refused: "b",
+    asked: "ab",
+    charged: "aab",
+  },
+  "an undo that may have taken effect, and did not": {
+    choices: { keep: ["charge a"] },
+    body: async ({ pay }) => {
+      await pay("a", { undo: { run: () => Promise.reject(new Error("timeout")), retry: { attempts: 1 } } });
+      await pay("b");
+    },
+    refused: "b",
     asked: "b",
     charged: "ab",
+  },
+  "an at-most-once step whose response was lost": {
+    choices: { rerun: ["charge a"] },
+    body: ({ pay }) => pay("a", { atMostOnce: true, retry: undefined }),
+    silent: "a",
+    asked: "a",
+    charged: "a",
+  },
+  "concurrent sends after a step that is undone and a clock read": {
+    body: async ({ ctx, pay, payments }) => {
+      await pay("a", { undo });
+      const at = await ctx.date.now();
+      const order = (account) =>
+        pay(account.toUpperCase()).then(() => ctx.send(payments.order, { account, at }));
+      await Promise.all([order("c"), order("d")]);
+      await pay("b");
+    },
+    refused: "b",
+    asked: "ab",
+    charged: "CDaabcd",
+  },
+  "a caught failure of a repeatable step after a step that is undone": {
+    body: async ({ pay }) => {
+      await pay("d", { undo });
+      await pay("a", { repeatable: true }).catch(() => pay("b"));
+      await pay("c");
+    },
+    refused: "ac",
+    asked: "cd",
+    charged: "bcdd",
+  },
+  "an at-most-once step that shares its name with successful ones": {
+    choices: { rerun: ["wire"] },
+    body: async ({ pay }) => {
+      for (const each of ["a", "b", "c"]) await pay(each, { atMostOnce: true, retry: undefined }, "wire");
+    },
+    silent: "c",
+    asked: "c",
+    charged: "abc",
+  },
+  "a call whose idempotency key is the invocation's ID": {
+    body: async ({ ctx, pay, payments }) => {
+      await ctx.call(payments.charge, "a", { idempotencyKey: ctx.invocationId });
+      await pay("b");
+    },
+    refused: "b",
+    asked: "b",
+    charged: "ab",
+  },
+  "a concurrent send that the original did not reach": {
+    body: async ({ ctx, pay, payments }) => {
+      const first = pay("x", { undo }).then(() => ctx.send(payments.charge, "c"));
+      const second = pay("y", { undo })
+        .then(() => pay("b"))
+        .then(() => ctx.send(payments.charge, "d"));
+      await Promise.all([first, second]);
+    },
+    refused: "b",
+    asked: "bdxy",
+    charged: "bcdxxyy",
   },
   "a step that stops retrying after a lost response": {
     body: ({ ctx, bank }) =>
@@ -222,40 +327,45 @@ const CASES = {
   },
 };
 
-const UNSAFE = {
-  "after step `charge b` failed, the handler continued with step `refund and notify`": async ({
-    pay,
-    note,
-  }) => {
+const QUESTIONS = {
+  "after-failure: notify": async ({ pay, note }) => {
     await pay("a");
-    await pay("b").catch((error) => note("refund and notify").then(() => Promise.reject(error)));
+    await pay("b").catch((error) => note("notify").then(() => Promise.reject(error)));
   },
-  "it would write the state `paid` again": async ({ ctx, pay }) => {
+  "after-failure: payments/charge": ({ ctx, pay, payments }) =>
+    pay("b").catch((error) => ctx.send(payments.charge, "refund").then(() => Promise.reject(error))),
+  "after-failure: refund": async ({ pay, note }) => {
     await pay("a", { undo });
-    ctx.state.set("paid", ((await ctx.state.get("paid")) ?? 0) + 1);
+    await note("refund");
+    throw new TerminalError("the check failed");
+  },
+  "changed-input: payments/order": async ({ ctx, pay, payments }) => {
+    const reservation = await ctx.run("reserve", ({ idempotencyKey }) => idempotencyKey, { undo });
+    const order = (each) =>
+      pay(each).then(() =>
+        ctx.send(payments.order, { account: each, reservation: each === "c" && reservation }),
+      );
+    await Promise.all([order("c"), order("d")]);
     await pay("b");
   },
-  "it would wait again for a signal or an awakeable that step `ask` may have already requested": async ({
-    ctx,
-    pay,
-    note,
-  }) => {
-    const { id, promise } = ctx.awakeable();
-    await note("ask");
+  "cannot-keep: charge backup": async ({ ctx, pay }) => {
     await pay("a", { undo });
-    ctx.resolveAwakeable(id);
-    await promise;
+    const slow = ctx.run(
+      "main",
+      ({ signal }) => new Promise((resolve) => signal.addEventListener("abort", resolve)),
+    );
+    await ctx.race([slow, ctx.sleep("1s")]);
+    await pay("backup");
     await pay("b");
   },
-  "it is not known whether step `undo charge a` took effect": async ({ pay }) => {
-    await pay("a", { undo: { run: () => Promise.reject(new Error("timeout")), retry: { attempts: 1 } } });
-    await pay("b");
-  },
-  "step `charge` would run again and cannot be distinguished from others with the same name": async ({
-    pay,
-  }) => {
+  "old-signal: received signals": CASES["an answered request before a step that is undone"].body,
+  "undo-unknown: charge a": CASES["an undo that may have taken effect, and did not"].body,
+  "at-most-once: publish": ({ ctx }) =>
+    ctx.run("publish", () => Promise.reject(new Error("timeout")), { atMostOnce: true }),
+  "cannot-keep: charge": async ({ pay }) => {
     const results = [];
-    for (const each of ALL) results.push(...(await Promise.allSettled([pay(each, {}, "charge")])));
+    for (const each of ["a", "b", "c"])
+      results.push(...(await Promise.allSettled([pay(each, {}, "charge")])));
     giveUpOn(results);
   },
 };
@@ -263,9 +373,10 @@ const UNSAFE = {
 const sorted = (accounts) => accounts.toSorted().join("");
 
 describe("a restart from the failed step", () => {
-  for (const [name, { body, from = "failed", refused = "", silent = "", asked, charged }] of Object.entries(
-    CASES,
-  )) {
+  for (const [
+    name,
+    { body, from = "failed", choices, refused = "", silent = "", asked, charged },
+  ] of Object.entries(CASES)) {
     // A restart that fails in the same way must pass its inherited keys on to the next restart.
     for (const inVain of [0, 2]) {
       it(`handles ${name}, after ${inVain} failed restarts`, async () => {
@@ -273,7 +384,7 @@ describe("a restart from the failed step", () => {
         await using _ = engine;
         for (const account of refused) bank.refused.add(account);
         for (const account of silent) bank.silent.add(account);
-        const action = { action: "restart", fromCommand: from };
+        const action = { action: "restart", fromCommand: from, ...choices };
         let id = await start();
         const first = [...bank.charged];
         for (let round = 0; round < inVain; round++) id = await restart(engine, id, action);
@@ -292,20 +403,84 @@ describe("a restart from the failed step", () => {
     }
   }
 
-  for (const [reason, body] of Object.entries(UNSAFE)) {
-    it(`is rejected because ${reason}`, async () => {
+  for (const [question, body] of Object.entries(QUESTIONS)) {
+    it(`asks "${question}", and changes nothing`, async () => {
       const { bank, engine, start } = await open(body);
       await using _ = engine;
       bank.refused.add("b");
-      await assert.rejects(
-        restart(engine, await start(), {
-          action: "restart",
-          fromCommand: reason.includes("distinguished") ? "all-failed" : "failed",
-        }),
-        (error) => error.code === "restart-unsafe" && error.message.includes(reason),
-      );
+      const id = await start();
+      const fromCommand = question === "cannot-keep: charge" ? "all-failed" : "failed";
+      assert.deepEqual(await questionsOf(restart(engine, id, { action: "restart", fromCommand })), [
+        question,
+      ]);
+      assert.equal(restartOf(rowOf(engine, id)), undefined);
     });
   }
+
+  it("asks about the work after a cancellation, even if a later step failed", async () => {
+    const { bank, engine, start } = await open(async ({ ctx, pay, note }) => {
+      await pay("a", { undo });
+      await ctx.sleep("1h").catch(() => note("refund").then(() => pay("b")));
+    });
+    await using _ = engine;
+    bank.refused.add("b");
+    const id = await start();
+    await request(engine, { kind: "cancel", id });
+    await engine.advance("1m");
+    assert.deepEqual(await questionsOf(restart(engine, id)), ["after-failure: refund"]);
+  });
+
+  it("asks whether error handling has reversed a kept step", async () => {
+    const { bank, engine, start } = await open(QUESTIONS["after-failure: notify"]);
+    await using _ = engine;
+    bank.refused.add("b");
+    const restarting = restart(engine, await start(), { ...FROM_FAILED, others: "rerun" });
+    assert.deepEqual(await questionsOf(restarting), ["reversed: earlier steps"]);
+  });
+
+  it("asks before it repeats an at-most-once step from the input, or work that a purged restart may have done", async () => {
+    const { bank, engine, start } = await open(({ pay }) => pay("a", { atMostOnce: true, retry: undefined }));
+    await using _ = engine;
+    bank.silent.add("a");
+    const id = await start();
+    bank.clearFailures();
+    assert.deepEqual(await questionsOf(restart(engine, id, { action: "restart" })), [
+      "at-most-once: charge a",
+    ]);
+    const again = { ...FROM_FAILED, rerun: ["charge a"] };
+    await engine.handle(await restart(engine, id, again)).act("purge");
+    assert.deepEqual(await questionsOf(restart(engine, id, again)), ["cannot-keep: earlier restart"]);
+  });
+
+  it("gives an undone race loser a new key", async () => {
+    const { bank, engine, start } = await open(async ({ ctx, bank, pay }) => {
+      const charge = ({ idempotencyKey, signal }) => {
+        bank.request("a", idempotencyKey);
+        return bank.refused.size > 0 && new Promise((resolve) => signal.addEventListener("abort", resolve));
+      };
+      await ctx.race([ctx.run("charge", charge, { undo }), ctx.sleep("1s")], { cancelLosers: true });
+      await pay("b");
+    });
+    await using _ = engine;
+    bank.refused.add("b");
+    const id = await start();
+    bank.clearFailures();
+    await restart(engine, id);
+    assert.deepEqual(bank.charged, ["a", "a", "b"]);
+  });
+
+  it("rejects a choice that names no step", async () => {
+    const { bank, engine, start } = await open(QUESTIONS["after-failure: notify"]);
+    await using _ = engine;
+    bank.refused.add("b");
+    await assert.rejects(
+      restart(engine, await start(), { ...FROM_FAILED, rerun: ["charge A"], others: "keep" }),
+      {
+        code: "restart-point-invalid",
+        message: /"charge A"/,
+      },
+    );
+  });
 
   for (const kind of ["cancel", "kill"]) {
     it(`keeps the key of a step that a ${kind} interrupted, and so does a restart from the input`, async () => {
@@ -358,8 +533,18 @@ describe("a restart from the failed step", () => {
     await engine.send(shop.hold, "k");
     await restart(engine, first);
     assert.deepEqual(bank.charged, ["fee"]);
+    const [callee] = [...engine.engine.tables.invocations.all()].find(
+      ([, { target }]) => target.handler === "twice",
+    );
+    await assert.rejects(restart(engine, callee), { message: /its caller was restarted/ });
     await engine.advance("2h");
-    assert.deepEqual(bank.charged, ["fee", "a"]);
+    assert.deepEqual(
+      [bank.charged, bank.asked],
+      [
+        ["fee", "a"],
+        ["fee", "a", "a"],
+      ],
+    );
   });
 
   it("keeps the schema's output for the input, even if it keeps no command", async () => {
@@ -379,38 +564,6 @@ describe("a restart from the failed step", () => {
     const { invocationId, attach } = await engine.send(cart.pay, "k", {});
     await assert.rejects(attach());
     await assert.rejects(engine.handle(await restart(engine, invocationId)).attach(), /Error: 1$/);
-  });
-
-  it("reads the state again if the handler failed because of it", async () => {
-    const wallet = object("wallet", {
-      fill: async (ctx) => ctx.state.set("cents", 5),
-      spend: async (ctx) => (await ctx.state.get("cents")) ?? Promise.reject(new TerminalError("empty")),
-    });
-    await using engine = await createTestEngine({ services: [wallet] });
-    const { invocationId, attach } = await engine.send(wallet.spend, "k");
-    await assert.rejects(attach());
-    await engine.call(wallet.fill, "k");
-    assert.equal(await engine.handle(await restart(engine, invocationId)).attach(), 5);
-  });
-
-  it("does not overwrite state that other invocations have written since", async () => {
-    const bank = new Bank();
-    const wallet = object("wallet", {
-      add: async (ctx, account: string) => {
-        const cents = (await ctx.state.get("cents")) ?? 0;
-        await bank.charge(ctx, account);
-        ctx.state.set("cents", cents + 10);
-        return cents + 10;
-      },
-    });
-    await using engine = await createTestEngine({ services: [wallet], log: () => {} });
-    bank.silent.add("a");
-    const { invocationId } = await engine.send(wallet.add, "k", "a");
-    await engine.advance("1m");
-    bank.clearFailures();
-    await engine.call(wallet.add, "k", "b");
-    assert.equal(await engine.handle(await restart(engine, invocationId)).attach(), 20);
-    assert.deepEqual(bank.charged, ["a", "b"]);
   });
 
   it("in bulk repairs callers, their callees and their sends, each exactly once", async () => {

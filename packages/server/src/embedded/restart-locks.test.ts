@@ -208,5 +208,5 @@ test("a restart that waits for its lock sees the write of the lock holder", asyn
   await engine.advance("1m");
   assert.deepEqual(bank.charged, ["b", "a"]);
   assert.equal(await engine.call(wallet.total, "k"), 2);
-  assert.match(reason, /command 1 uses state that the lock holder may change$/);
+  assert.match(reason, /state `total` is read again$/);
 });

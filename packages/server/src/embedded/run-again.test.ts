@@ -33,12 +33,18 @@ class Site {
   }
 
   /** Runs the workflow until it fails, fixes every step, and restarts it. */
-  async failAndRunAgain(engine: TestEngine): Promise<{ readonly reason: string; readonly again: string[] }> {
+  async failAndRunAgain(
+    engine: TestEngine,
+    rerun,
+  ): Promise<{ readonly reason: string; readonly again: string[] }> {
     const first = await engine.send(this.flow, "k");
     await assert.rejects(first.attach());
     this.broken.clear();
     this.done.length = 0;
-    const { newInvocationId = "", reason = "" } = await first.act("restart", { fromCommand: "failed" });
+    const { newInvocationId = "", reason = "" } = await first.act("restart", {
+      fromCommand: "failed",
+      repeatSteps: rerun,
+    });
     await engine.handle(newInvocationId).attach();
     return { reason, again: this.done };
   }
@@ -57,6 +63,7 @@ describe("restarting from the failed step", () => {
     readonly body: (ctx: WorkflowContext, step: Step) => Promise<unknown>;
     readonly again: readonly string[];
     readonly reason: RegExp;
+    readonly rerun?: readonly string[];
   }> = [
     {
       name: "keeps what succeeded before",
@@ -94,11 +101,12 @@ describe("restarting from the failed step", () => {
         await step("note");
         return step("charge");
       },
-      again: ["reserve", "note", "charge"],
-      reason: /^step `charge` failed, and step `reserve` was undone$/,
+      again: ["reserve", "charge"],
+      reason: /^step `charge` failed, and step `reserve` was undone. Warning: step `note` is kept/,
     },
     {
-      name: "does again what the handler has undone by hand",
+      name: "does again what the handler has undone by hand, on request",
+      rerun: ["reserve", "undo reserve"],
       broken: ["charge"],
       body: async (_ctx, step) => {
         await step("reserve");
@@ -110,7 +118,7 @@ describe("restarting from the failed step", () => {
         }
       },
       again: ["reserve", "charge"],
-      reason: /^step `charge` failed, and step `reserve` was undone$/,
+      reason: /^step `charge` failed$/,
     },
     {
       name: "keeps a state that only others read",
@@ -136,7 +144,7 @@ describe("restarting from the failed step", () => {
         });
       },
       again: ["charge"],
-      reason: /^step `charge` failed, and command 2 uses state that has changed$/,
+      reason: /^step `charge` failed, and state `reservation` was overwritten after the failure$/,
     },
     {
       name: "keeps a wait that lost a race",
@@ -149,23 +157,25 @@ describe("restarting from the failed step", () => {
       reason: /^step `last` failed$/,
     },
   ];
-  for (const { name, broken, body, again: expected, reason } of cases) {
+  for (const { name, broken, body, again: expected, reason, rerun } of cases) {
     it(name, async () => {
       const site = new Site(body);
       for (const step of broken) site.broken.add(step);
       await using engine = await createTestEngine({ services: [site.flow] });
-      const result = await site.failAndRunAgain(engine);
+      const result = await site.failAndRunAgain(engine, rerun);
       assert.deepEqual(result.again, expected);
       assert.match(result.reason, reason);
     });
   }
 
-  it("repeats the last step if the handler itself threw, and rejects an invocation that did not fail", async () => {
+  it("repeats only the final repeatable steps if the handler itself threw, and rejects an invocation that did not fail", async () => {
     let isOpen = false;
     const steps: string[] = [];
     const shop = service("shop", {
       order: async (ctx) => {
-        await ctx.run("look", () => void steps.push("look"));
+        await ctx.run("quote", () => void steps.push("quote"), { repeatable: true });
+        await ctx.run("insert", () => void steps.push("insert"));
+        await ctx.run("look", () => void steps.push("look"), { repeatable: true });
         if (!isOpen) throw NO;
       },
     });
@@ -175,8 +185,8 @@ describe("restarting from the failed step", () => {
     isOpen = true;
     const { newInvocationId = "", reason = "" } = await again(engine, first.invocationId);
     await engine.handle(newInvocationId).attach();
-    assert.deepEqual(steps, ["look", "look"]);
-    assert.match(reason, /^the error came from the handler rather than a step, so step `look` runs again$/);
+    assert.deepEqual(steps, ["quote", "insert", "look", "look"]);
+    assert.match(reason, /^the error came from the handler rather than a step$/);
     await assert.rejects(again(engine, newInvocationId), {
       code: "restart-point-invalid",
       message: /did not fail/,

@@ -221,3 +221,14 @@ it("the clock of a test engine waits for a schema that does real asynchronous wo
   await engine.settle();
   assert.deepEqual(await run.output(), { value: 20 });
 });
+
+it("a rebuild that only changes the source text of a handwritten schema does not pause an invocation", async () => {
+  let isBooked = false;
+  const original = (value) => (isBooked ? { issues: [{ message: "booked" }] } : { value });
+  const minified = (v) => (isBooked ? { issues: [{ message: "booked" }] } : { value: v });
+  const schemaOf = (isLater) => {
+    isBooked = isLater;
+    return byHand(isLater ? minified : original);
+  };
+  assert.equal(await afterRestart(schemaOf, "room"), "room");
+});

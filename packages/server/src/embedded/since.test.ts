@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
+import { encodeMessage, MessageType, sinceSubject } from "@holdfast/protocol";
 import { service } from "@holdfast/sdk";
 
 import { JournalView } from "../admin/invocations/journal-view.ts";
-import { createTestEngine } from "./test-engine.ts";
+import { endpointsOf } from "../invoker/own-endpoints.ts";
+import { createTestEngine, TestEngine } from "./test-engine.ts";
 import { rowOf, statusOf } from "./testing/semantics-harness.ts";
 
 const log = () => {};
@@ -39,7 +41,7 @@ const signal = (engine, id) =>
     cause: "ingress",
   });
 
-/** Calls `ctx.since` outside of the handler's own source text. */
+/** Calls `ctx.since` outside of the handler function. */
 const asks = (ctx) => ctx.since("tax");
 
 describe("ctx.since", () => {
@@ -171,25 +173,62 @@ describe("ctx.since", () => {
     assert.equal(await resultOf(engine, id), "ended");
   });
 
-  for (const isInText of [true, false]) {
-    it(`stays true for a new run if a crash loses its note, ${isInText ? "in" : "not in"} the handler's source`, async () => {
+  for (const release of ["v1", undefined]) {
+    const expected = release !== undefined;
+    it(`is ${expected} after a crash has lost its note, if the release ${expected ? "is the same" : "has no name"}`, async () => {
       const crashed = Promise.withResolvers();
-      let first = await createTestEngine({ services: [], log });
-      const crashOnce = () => {
+      let first;
+      let taxes = 0;
+      const run = async (ctx) => {
+        await ctx.run("order", () => 1);
         first?.engine.abandon();
         crashed.resolve();
+        if (ctx.since("tax")) await ctx.run("tax", () => (taxes += 1));
+        return ctx.since("tax");
       };
-      const run = isInText
-        ? async (ctx) => (await ctx.run("order", () => 1), crashOnce(), ctx.since("tax"))
-        : async (ctx) => (await ctx.run("order", () => 1), crashOnce(), asks(ctx));
-      first = await first.restart([shop(run)]);
+      first = await TestEngine.open(
+        { services: [], log },
+        { endpoints: endpointsOf([shop(run)], { release, log }) },
+      );
       const { invocationId: id } = await first.send(shop(run).run);
       await crashed.promise;
       const dead = first;
       first = undefined;
-      assert.equal(await resultOf(await dead.restart(), id), true);
+      assert.equal(await resultOf(await dead.restart(), id), expected);
+      assert.equal(taxes, expected ? 1 : 0);
     });
   }
+
+  it("is true if an older SDK has noted that its code contained the call", async () => {
+    const { engine, id } = await changed(
+      async (ctx) => {
+        await ctx.call(other.work);
+        await ctx.signal("go");
+      },
+      async (ctx) => {
+        await ctx.call(other.work);
+        return ctx.since("tax");
+      },
+      async (first, id) => {
+        const note = { subject: sinceSubject("tax"), schema: "known" };
+        const body = encodeMessage({ type: MessageType.ProposeSchemaNote, note, result: { kind: "void" } });
+        const messages = [{ type: MessageType.ProposeSchemaNote, body }];
+        await first.engine.propose({ kind: "attempt-messages", id, attempt: 1, messages, childIds: [] });
+      },
+    );
+    assert.equal(await resultOf(engine, id), true);
+  });
+
+  it("is true in a retry in the same process", async () => {
+    let attempts = 0;
+    const flaky = shop(async (ctx) => {
+      await ctx.run("order", () => 1);
+      if ((attempts += 1) === 1) throw new Error("flaky");
+      return ctx.since("tax");
+    });
+    const engine = await createTestEngine({ services: [flaky], log });
+    assert.equal(await resultOf(engine, (await engine.send(flaky.run)).invocationId), true);
+  });
 
   it("rejects an empty name", async () => {
     const { engine, id } = await changed(

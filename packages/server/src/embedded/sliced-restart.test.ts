@@ -290,6 +290,48 @@ test("a signal that arrives between slices follows the copied journal, so a race
   });
 });
 
+test("a signal survives if the restart that accepted it is killed between slices", async () => {
+  const body = async (ctx, { bank }) => {
+    for (let i = 0; i < 50; i++) await ctx.run("count", () => i);
+    await bank.charge(ctx, "a");
+    await ctx.signal("approval");
+  };
+  await atEveryBoundary({ body }, async (site, at) => {
+    beforeSlice(site, at, async (id) => {
+      await request(site.engine, {
+        kind: "signal",
+        id,
+        name: "approval",
+        result: { kind: "void" },
+        cause: "admin",
+      });
+      await request(site.engine, { kind: "kill", id });
+    });
+    await site.restart();
+    await site.assertPaid((await site.restart()).newInvocationId, ["a"]);
+  });
+});
+
+test("a callee without retention that completes between slices still answers its call", async () => {
+  await using site = await failed({ items: ACCOUNTS });
+  await request(site.engine, {
+    kind: "configure-service",
+    service: "wallet",
+    options: { journalRetentionMs: 0 },
+  });
+  beforeSlice(site, 1, async () => {
+    await site.restart(site.paymentsOf("f")[0].id);
+    await site.engine.settle();
+  });
+  await site.assertPaid((await site.restart()).newInvocationId);
+  await request(site.engine, {
+    kind: "expire",
+    ids: site.paymentsOf("f").map(({ id }) => id),
+    budget: false,
+  });
+  assert.equal(site.paymentsOf("f").length, 1);
+});
+
 test("a long journal is copied with an edited result", async () => {
   const body = async (ctx) => {
     let sum = 0;

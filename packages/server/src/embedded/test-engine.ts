@@ -113,6 +113,8 @@ export type TestEngineInternals = {
   readonly openLog?: (memory: LogMemory) => Promise<PartitionLog>;
   /** Endpoints to use instead of the one built from `services`. More can be added while the engine runs. */
   readonly endpoints?: ReadonlyMap<string, HandlerEndpoint>;
+  /** Generates the random part of invocation IDs, so that a seeded test is reproducible. */
+  readonly fillRandom?: (bytes: Uint8Array) => void;
 };
 
 export class TestEngine extends LocalClient {
@@ -169,7 +171,7 @@ export class TestEngine extends LocalClient {
 
   static async #start(parts: Parts): Promise<TestEngine> {
     const { log } = parts.options;
-    const { openLog, endpoints } = parts.internals;
+    const { openLog, endpoints, fillRandom } = parts.internals;
     const awaitedSchemas = new Set<unknown>();
     const replays = replaysOf(parts.options);
     const served = endpoints ?? endpointsFor(parts, awaitedSchemas, replays);
@@ -181,6 +183,7 @@ export class TestEngine extends LocalClient {
       log: await (openLog?.(parts.memory) ?? MemoryLog.open({ memory: parts.memory })),
       store: await MemoryStore.open({ memory: parts.store }),
       endpoints: served,
+      ...(fillRandom && { outside: { fillRandom } }),
       failures: embeddedFailures(log),
       retentionIntervalMs: RETENTION_INTERVAL_MS,
       ...readEngineSettings(parts.options),

@@ -191,15 +191,17 @@ export function transactionContract(kind) {
       assert.deepEqual(await ledger(), [-2, 1, 2, 2, 3, 4]);
 
       const loop = await start(async (ctx) => {
-        await ctx.run("first", () => Promise.reject(new TerminalError("no"))).catch(() => {});
+        const first = await ctx
+          .run("first", () => stage > 2 || Promise.reject(new TerminalError("no")))
+          .catch(() => false);
         await transaction(ctx, db, "second", (tx) => book(tx, 5));
-        throw new TerminalError("one has failed");
+        if (!first) throw new TerminalError("one has failed");
       });
       await loop.ended();
-      await assert.rejects(
-        restart(loop.engine, loop.id, { action: "restart", fromCommand: "all-failed" }),
-        /committed a second time/,
-      );
+      stage = 3;
+      const again = await restart(loop.engine, loop.id, { action: "restart", fromCommand: "all-failed" });
+      assert.equal(await loop.ended(again), undefined);
+      assert.deepEqual(await ledger(), [-2, 1, 2, 2, 3, 4, 5]);
     });
 
     it("concurrent transactions replay correctly, and each is undone with its own result", async (t) => {

@@ -168,7 +168,7 @@ test("a timed-out step keeps its key in a restart from the input if an undo may 
   assert.deepEqual(keys, [keys[0], keys[0]]);
 });
 
-test("a restart is accepted if every step of the same name has an undo step", async () => {
+test("a timed-out step gets a new key once an operator records that the handler reversed it", async () => {
   const keys: string[] = [];
   const orders = service("orders", {
     async place(ctx) {
@@ -185,6 +185,14 @@ test("a restart is accepted if every step of the same name has an undo step", as
   await using engine = await createTestEngine({ services: [orders], log: () => {} });
   const { invocationId } = await engine.send(orders.place);
   await engine.advance("5m");
-  assert.equal(rowOf(engine, await restart(engine, invocationId)).result?.kind, "value");
+  await assert.rejects(restart(engine, invocationId), { code: "restart-unsafe" });
+  for (const step of [1, 2])
+    await engine.handle(invocationId).act("record-outcome", { step, outcome: "undone" });
+  const id = await restart(engine, invocationId, {
+    action: "restart",
+    fromCommand: "failed",
+    others: "rerun",
+  });
+  assert.equal(rowOf(engine, id).result?.kind, "value");
   assert.equal(new Set(keys).size, 2);
 });

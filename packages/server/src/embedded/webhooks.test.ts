@@ -4,7 +4,16 @@ import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
 import { test } from "node:test";
 
-import { handler, inProcessEndpoint, object, raw, service, verifyStripe, workflow } from "@holdfast/sdk";
+import {
+  handler,
+  inProcessEndpoint,
+  object,
+  raw,
+  service,
+  verifier,
+  verifyStripe,
+  workflow,
+} from "@holdfast/sdk";
 
 import { checkInvocations } from "../admin/check/check.ts";
 import { createTestEngine, TestEngine } from "./test-engine.ts";
@@ -73,6 +82,27 @@ test("an accepted delivery survives a delay, a retry, a crash and a secret rotat
   assert.equal(
     (await engine.send(hooks.receive, BODY, signed(engine, "rotated"))).invocationId,
     invocationId,
+  );
+});
+
+test("an in-process verifier receives the URL and the secret headers, and the handler does not", async () => {
+  const verify = verifier({ secretHeaders: ["x-token"] }, ({ url, headers }) => ({
+    ok: true,
+    id: `${url} ${headers.get("x-token")?.length}`,
+  }));
+  const report = async (ctx) => [ctx.idempotencyKey, ctx.headers.has("x-token")];
+  const hooks = service("hooks", { receive: handler({ verify }, report) });
+  await using engine = await createTestEngine({ services: [hooks] });
+  const headers = { "X-Token": "hunter2" };
+  assert.deepEqual(await engine.call(hooks.receive, undefined, { headers }), ["/hooks/receive 7", false]);
+  assert.deepEqual(await engine.call(hooks.receive, undefined, { headers, url: "/in?a" }), [
+    "/in?a 7",
+    false,
+  ]);
+  assert.throws(() => verifier({ secretHeaders: "x-token" as never }, verify), /array of header names/);
+  assert.throws(
+    () => service("other", { receive: handler({ verify, idempotencyHeader: "X-Token" }, report) }),
+    /cannot be a secret header/,
   );
 });
 

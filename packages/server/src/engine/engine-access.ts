@@ -8,7 +8,7 @@ import type {
   RecordBody,
   Tables,
 } from "@holdfast/engine";
-import type { EndpointManifest, HoldfastError, Result } from "@holdfast/protocol";
+import type { DataUsage, EndpointManifest, HoldfastError, Result } from "@holdfast/protocol";
 import type { CheckpointStore } from "@holdfast/storage";
 
 import type { BodyProcessor } from "../bodies/body-processor.ts";
@@ -34,11 +34,15 @@ export interface EngineAccess {
   readonly tables: Tables;
   /** Set while the engine serves as one partition of several. */
   readonly partitions?: PartitionCalls | undefined;
+  /** True if handlers run in this process. */
+  readonly hasOwnCode?: boolean;
   readonly bodies: BodyProcessor;
   readonly verifications: Verifications;
   readonly meters: Pick<HandlerMeters, "rejected" | "count">;
   /** The rows of the newest checkpoint, for list queries. Rows in `tables.invocations.loaded()` are newer. */
   readonly store: CheckpointStore;
+  /** The sizes of the stored data. Absent if the engine does not measure them. */
+  readonly diskBudget?: { readonly usage: DataUsage };
   /** Returns the partition's time, in epoch milliseconds. See `EngineClock`. */
   now(): number;
   /**

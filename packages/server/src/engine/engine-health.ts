@@ -10,7 +10,8 @@ export function healthOf(
   invoker: Invoker,
   wires: ReadonlyMap<string, { readonly wire: Wire }>,
 ): EngineHealth {
-  const { failure, isFull, isSlow, logTrouble, checkpointFailure, refusal } = processor;
+  const { failure, isFull, isSlow, logTrouble, checkpointFailure } = processor;
+  const refusal = processor.refusalOf();
   const slow =
     logTrouble === undefined
       ? "The disk or the shared log is slow"

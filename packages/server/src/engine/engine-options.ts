@@ -19,6 +19,7 @@ import type { IdSecret } from "../partition/id-secret.ts";
 import type { SpanSink } from "../tracing/invocation-tracer.ts";
 import type { Code } from "./engine-access.ts";
 import type { EngineLimits } from "./engine-limits.ts";
+import type { StartCheck } from "./start-gate.ts";
 
 export type EngineOptions = {
   /** The name under which the application identifies the code of `endpoints`. See `CheckedRelease`. */
@@ -81,6 +82,8 @@ export type EngineOptions = {
    * instead.
    */
   readonly hadOtherCode?: HadOtherCode | undefined;
+  /** See `StartGate`. Without it, a delayed or queued call starts on the current code unchecked. */
+  readonly checkStart?: StartCheck;
   /** Called when the engine has failed. The process must exit, or the embedding program must discard the engine. */
   readonly onFailed: (reason: Error) => void;
   readonly onWarning: (message: string) => void;

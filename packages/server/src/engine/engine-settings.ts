@@ -1,6 +1,6 @@
 /** Validates the settings of every engine: a server's, an embedded one and a test engine. */
 
-import { defaultFoldSettings, type FoldSettings } from "@holdfast/engine";
+import { defaultFoldSettings, RETENTION_NAMES, type FoldSettings } from "@holdfast/engine";
 import {
   eachDuration,
   expectedNumber,
@@ -18,7 +18,7 @@ import { defaultCheckpointThresholds, type CheckpointThresholds } from "../parti
 import { defaultEngineLimits, type EngineLimits } from "./engine-limits.ts";
 
 /** The settings as a program writes them. Each one that is absent has its default. */
-export type SettingOverrides = Partial<Omit<FoldSettings, "retryPolicy">> & {
+export type SettingOverrides = Partial<Omit<FoldSettings, "retryPolicy" | "explicitRetentions">> & {
   readonly retryPolicy?: Partial<RetryPolicy>;
 };
 
@@ -42,7 +42,7 @@ const COUNT: NumberRule = { unit: "count", min: 0, unlimited: UNLIMITED };
 /** The minimum is 1 where no invocation could run with 0. */
 const RULES = {
   // The state machine gets `attemptsMax` from the limits.
-  settings: group<Omit<FoldSettings, "attemptsMax">>({
+  settings: group<Omit<FoldSettings, "attemptsMax" | "explicitRetentions">>({
     retryPolicy: group<RetryPolicy>({
       initialIntervalMs: DURATION,
       factor: COUNT,
@@ -152,8 +152,13 @@ export function warnOfMissingUnits(options: object, where: string, warn: (messag
 export function readEngineSettings(raw: {
   readonly [Name in keyof EngineSettings]?: unknown;
 }): EngineSettings {
+  const settings = read(RULES.settings, raw.settings, defaultFoldSettings, "settings") as FoldSettings;
+  // Settings that have already been read contain all periods, so only their list shows which ones were set.
+  const given: Partial<FoldSettings> = raw.settings || {};
+  const { explicitRetentions = RETENTION_NAMES.filter((name) => (given[name] ?? undefined) !== undefined) } =
+    given;
   return {
-    settings: read(RULES.settings, raw.settings, defaultFoldSettings, "settings"),
+    settings: { ...settings, explicitRetentions },
     limits: read(RULES.limits, raw.limits, defaultEngineLimits, "limits"),
     checkpoints: read(RULES.checkpoints, raw.checkpoints, defaultCheckpointThresholds, "checkpoints"),
   } as EngineSettings;

@@ -45,10 +45,11 @@ import type { NoWire, WhenLeading, Wire } from "../invoker/wire.ts";
 import type { HandlerMeters } from "../metrics/handler-meters.ts";
 import { sample, type Sample } from "../metrics/sample.ts";
 import type { Urgency } from "../partition/batcher.ts";
+import type { DiskBudget } from "../partition/disk-budget.ts";
 import { type InvocationAddress, InvocationIds } from "../partition/invocation-ids.ts";
 import type { PartitionLinks } from "../partition/partition-links.ts";
 import { PartitionProcessor, type Recovery } from "../partition/processor.ts";
-import { Retention } from "../partition/retention.ts";
+import type { Retention } from "../partition/retention.ts";
 import type { StreamListener } from "../partition/stream-watchers.ts";
 import { declaredObjection } from "../schedules/schedule-review.ts";
 import { recordsOfTimers } from "../schedules/ticks.ts";
@@ -59,8 +60,10 @@ import { healthOf } from "./engine-health.ts";
 import { defaultEngineLimits, type EngineLimits } from "./engine-limits.ts";
 import type { EngineOptions, EngineOutside } from "./engine-options.ts";
 import { openLinks, requirePlacement, whenConfigured } from "./engine-partitions.ts";
+import { createRetention, localDiskSpace, measureUsage } from "./engine-retention.ts";
 import { readEngineSettings, type EngineSettings } from "./engine-settings.ts";
 import { tracerOf } from "./engine-tracer.ts";
+import { ExpiredEventSweep } from "./expired-events.ts";
 import {
   measureDeployments,
   measureDisk,
@@ -68,17 +71,18 @@ import {
   measureSchedules,
   measureWaiting,
 } from "./measure.ts";
-import { warnOfMissingEventKey, warnOfMissingKey } from "./missing-key-warning.ts";
+import { KeylessEventWarning, warnOfMissingEventKey, warnOfMissingKey } from "./missing-key-warning.ts";
 import type { PartitionCalls } from "./partition-calls.ts";
 import { SpareTime } from "./spare-time.ts";
+import { StartGate } from "./start-gate.ts";
 
-export const RETENTION_INTERVAL_MS = 5_000;
 /**
  * When the leader of a shared log shuts down, it waits at most this long for steps that the next leader could take over, in
  * ms. Callers on all servers are blocked during that time.
  */
 const SHARED_HAND_OVER_MS = 500;
 
+export { RETENTION_INTERVAL_MS } from "./engine-retention.ts";
 export { defaultEngineLimits, type EngineLimits, type EngineOptions, type EngineOutside };
 
 export class Engine implements EngineAccess {
@@ -88,9 +92,11 @@ export class Engine implements EngineAccess {
   readonly #limits: EngineLimits;
   readonly #processor: PartitionProcessor;
   readonly #invoker: Invoker;
+  readonly #gate: StartGate | undefined;
   readonly #tracer: InvocationTracer | undefined;
   readonly #ids: InvocationIds;
   readonly #retention: Retention;
+  readonly diskBudget: DiskBudget;
   readonly #spareTime: SpareTime;
   readonly checkedRelease: CheckedRelease;
   readonly verifications: Verifications = new Verifications(this, (id) => this.#wireFor(id));
@@ -124,6 +130,7 @@ export class Engine implements EngineAccess {
     const former = secret === undefined ? undefined : { secret, exists };
     this.#ids = new InvocationIds(now, current, options.outside?.fillRandom, former);
     this.#tracer = tracerOf(options, processor);
+    const wireFor = (deployment: string): Wire | NoWire => this.#wireFor(deployment);
     this.#invoker = new Invoker({
       clock: processor.clock,
       tables: processor.tables,
@@ -136,7 +143,7 @@ export class Engine implements EngineAccess {
       requestTurn: () => processor.requestTurn(),
       position: () => processor.durablePosition,
       whenLeading: (act) => processor.whenLeading(act),
-      wireFor: (deployment) => this.#wireFor(deployment),
+      wireFor,
       onDeploymentsChanged: () => this.#dropStaleWires(),
       sendOnWires: () => {
         for (const { wire } of this.#wires.values()) wire.send();
@@ -150,21 +157,19 @@ export class Engine implements EngineAccess {
             ? options.failures
             : new FailureLog(options.failures, () => options.clock.elapsed()),
     });
+    const check = options.checkStart;
+    this.#gate = check && new StartGate({ engine: this, invoker: this.#invoker, processor, wireFor, check });
     this.#spareTime = new SpareTime({ clock: processor.clock, progress: () => processor.appliedPosition });
-    this.#retention = new Retention({
-      clock: processor.clock,
-      store: options.store,
-      budgetBytes: limits.diskBudgetBytes,
-      intervalMs: options.retentionIntervalMs ?? RETENTION_INTERVAL_MS,
-      stepRows: options.settings.sliceSize,
-      holdsKeys: options.hasOutbox === true,
-      invocation: (id) => processor.tables.invocations.get(id),
-      expire: (ids, budget) => processor.propose({ kind: "expire", ids, budget }),
-      checkpoint: () => processor.checkpoint(),
-    });
+    const expiredEvents = new ExpiredEventSweep(this);
+    const work = { pause: () => this.pause(), afterSweep: () => expiredEvents.run() };
+    [this.#retention, this.diskBudget] = createRetention(options, processor, work);
     const warn = options.onOptionWarning ?? options.onWarning;
     processor.meters.onAccepted = (row) => warnOfMissingKey(processor.tables, row, warn);
-    processor.meters.onEvent = (event) => warnOfMissingEventKey(processor.tables, event, warn);
+    const keyless = new KeylessEventWarning();
+    processor.meters.onEvent = (event) => {
+      warnOfMissingEventKey(processor.tables, event, warn);
+      keyless.check(processor.tables, event, warn);
+    };
     processor.meters.onCompleting = (row) => this.#retention.noteCompletion(row);
   }
 
@@ -187,6 +192,7 @@ export class Engine implements EngineAccess {
       checkpoints,
       batchBytesMax: limits.batchBytesMax,
       pendingBytesMax: limits.pendingBytesMax,
+      diskSpace: () => localDiskSpace(options),
       ...(options.completions === undefined ? {} : { completions: options.completions }),
       afterCrash: { crashesMax: limits.crashesMax, holdMs: limits.crashHoldMs },
       onFailed: options.onFailed,
@@ -221,7 +227,9 @@ export class Engine implements EngineAccess {
         if (note !== undefined) await this.#processor.propose({ kind: "keep-documents" }, [note]);
       // Register before the processor starts, so that no attempt runs with the previous process's manifest.
       for (const [name, endpoint] of this.#endpoints) await this.#registerInProcess(name, endpoint);
-      await this.#processor.start(this.#invoker, wasCrash, (keys) => recordsOfTimers(this, keys));
+      await this.#processor.start(this.#gate ?? this.#invoker, wasCrash, (keys) =>
+        recordsOfTimers(this, keys),
+      );
     } catch (error) {
       this.abandon();
       throw error;
@@ -298,7 +306,7 @@ export class Engine implements EngineAccess {
    * this call, a step that started in between would not be recorded, so a cancellation could not undo it.
    */
   #beforePause(id: string): void {
-    if (this.#processor.refusal !== undefined) return;
+    if (this.#processor.refusalOf({ kind: "pause", id }) !== undefined) return;
     this.#invoker.askToSuspend(id, true);
     this.#invoker.flushAttempt(id);
   }
@@ -467,8 +475,7 @@ export class Engine implements EngineAccess {
       ...measureDeployments(tables, new Set(deploymentsUnreachable)),
       sample("holdfast_handler_connections", connections),
       ...this.#processor.measure(),
-      sample("holdfast_retention_bytes", store.completedBytes()),
-      sample("holdfast_retention_budget_bytes", this.#limits.diskBudgetBytes),
+      ...measureUsage(this.diskBudget.usage, this.#limits.diskBudgetBytes),
       ...(filePath === undefined ? [] : await measureDisk(dirname(filePath))),
     ];
   }
@@ -547,12 +554,11 @@ export class Engine implements EngineAccess {
    * the process crashes without calling this.
    */
   async close(): Promise<void> {
-    this.links?.close();
-    this.#retention.close();
-    this.bodies.close();
+    for (const part of [this.links, this.#retention, this.bodies, this.verifications]) part?.close();
     const { drainMs = 0 } = this.#options;
     if (drainMs > 0 && (this.#invoker.runningCount > 0 || this.#invoker.isRecording))
       await this.#drain(drainMs);
+    this.#gate?.close();
     this.#invoker.close();
     for (const { wire } of this.#wires.values()) wire.close();
     await this.#processor.close();
@@ -563,15 +569,14 @@ export class Engine implements EngineAccess {
     return this.#invoker.drain({ ms, handOverMs: isShared ? Math.min(ms, SHARED_HAND_OVER_MS) : ms }, () => {
       // Keep the heartbeat going, or another server would take over before the results are recorded.
       if (isShared) this.beat();
-      return this.#processor.failure === undefined && !this.#processor.isFull;
+      return this.#processor.failure === undefined && !this.#processor.stallsAttempts;
     });
   }
 
   /** Stops immediately, as if the process had crashed. Recovery tests use this to simulate a crash. */
   abandon(): void {
-    this.links?.close();
-    this.#retention.close();
-    this.bodies.close();
+    for (const part of [this.links, this.#retention, this.bodies, this.verifications]) part?.close();
+    this.#gate?.close();
     this.#invoker.close();
     for (const { wire } of this.#wires.values()) wire.close();
     this.#processor.abandon();

@@ -1,5 +1,5 @@
-/** Warns once about the invocations and events that `cancelOn` cannot match, because they have no key. */
-import type { Invocation, NewEvent, Tables } from "@holdfast/engine";
+/** Warns once about the invocations and events that `cancelOn` or a wait cannot match, because they have no key. */
+import { topicKey, type Invocation, type NewEvent, type Tables } from "@holdfast/engine";
 import { isFirstWarning } from "@holdfast/protocol";
 
 /** Call this for each new invocation. */
@@ -30,6 +30,36 @@ export function warnOfMissingEventKey(
 ): void {
   if (key === "" && tables.cancelledHandlers.has(name))
     warnOnce(warn, `The cancelOn event "${name}" has no key, so it cancels nothing. Send it with a key.`);
+}
+
+/** A check scans the topics in memory, so it runs at most this often in total, and for one name. In milliseconds. */
+const CHECK_INTERVAL_MS = 1_000;
+const NAME_INTERVAL_MS = 60_000;
+
+/** Warns of an event without a key whose name is otherwise used with keys. The server does not know the event's definition. */
+export class KeylessEventWarning {
+  readonly #checked = new Set<string>();
+  #checkAt = 0;
+  #clearAt = 0;
+
+  /** Call this for each new event. */
+  check({ events, meta: { now } }: Tables, event: NewEvent, warn: (message: string) => void): void {
+    if (event.key !== "" || now < this.#checkAt) return;
+    if (now >= this.#clearAt) {
+      this.#checked.clear();
+      this.#clearAt = now + NAME_INTERVAL_MS;
+    }
+    const topic = topicKey(event);
+    if (this.#checked.has(topic)) return;
+    this.#checked.add(topic);
+    this.#checkAt = now + CHECK_INTERVAL_MS;
+    // The topics with a key sort between the one without a key, which ends with a space, and the same text with "!".
+    if (events.topics.scanPage(`${topic}\u0000`, `${topic.slice(0, -1)}!`, 1).rows.length === 0) return;
+    warnOnce(
+      warn,
+      `An event "${event.name}" has no key, so it wakes no wait that has one. Over HTTP, pass the key as ?key=KEY.`,
+    );
+  }
 }
 
 function warnOnce(warn: (message: string) => void, message: string): void {

@@ -18,25 +18,24 @@ export async function confirmReceipt(engine: EngineAccess, last: number): Promis
 }
 
 /** Throws `outcome-unknown` if a partition does not confirm. A duplicate of the event waits for the confirmation again. */
-export async function confirmCancellations(
+export async function confirmCancellations(engine: EngineAccess, events: readonly NewEvent[]): Promise<void> {
+  if (!events.some(({ name, key }) => key !== "" && engine.tables.cancelledHandlers.has(name))) return;
+  const problem = "has not confirmed the event yet, so the event can still cancel new calls there";
+  await confirmMessages(engine, problem, "Send the event again with the same ID.");
+}
+
+/** Waits until every partition has applied the coordinator's messages. Otherwise throws `outcome-unknown` with the texts. */
+export async function confirmMessages(
   { tables, partitions }: EngineAccess,
-  events: readonly NewEvent[],
+  problem: string,
+  hint: string,
 ): Promise<void> {
-  if (
-    partitions === undefined ||
-    !events.some(({ name, key }) => key !== "" && tables.cancelledHandlers.has(name))
-  )
-    return;
+  if (partitions === undefined) return;
   const confirm = async (to: number): Promise<void> => {
     const last = tables.partitions.link(to).tail - 1;
     if (await partitions.call(to, CONFIRM_RECEIPT, last, { timeoutMs: TIMEOUT_MS }).catch(() => false))
       return;
-    const message = `Partition ${to} has not confirmed the event yet, so the event can still cancel new calls there`;
-    throw new HoldfastError(
-      "outcome-unknown",
-      {},
-      { message, hint: "Send the event again with the same ID." },
-    );
+    throw new HoldfastError("outcome-unknown", {}, { message: `Partition ${to} ${problem}`, hint });
   };
   await Promise.all(tables.partitions.others.map(confirm));
 }

@@ -21,12 +21,8 @@ import {
 } from "@holdfast/protocol";
 
 import type { EngineAccess } from "./engine-access.ts";
-import {
-  findRemoteWriter,
-  watchSilentWriter,
-  type RemoteWriter,
-  type WriterEngine,
-} from "./remote-writers.ts";
+import { watchSilentWriter, type RemoteWriter, type WriterEngine } from "./remote-writers.ts";
+import { findWriter } from "./stream-writers.ts";
 
 export type StreamRequest = StreamName & {
   /** The `id` of the last event that the reader has. It takes precedence over `from`. */
@@ -40,7 +36,7 @@ export type StreamRequest = StreamName & {
 /** The value of an item is in its stored form. */
 export type StoredStreamEvent = StreamEvent<Uint8Array>;
 
-type FeedEngine = Pick<EngineAccess, "tables" | "watchStream" | "onCompleted"> & WriterEngine;
+type FeedEngine = Pick<EngineAccess, "tables" | "watchStream" | "onCompleted" | "pause"> & WriterEngine;
 
 /** The position before the first entry of a stream that does not exist yet. */
 const NO_STREAM = "0-0";
@@ -90,8 +86,8 @@ export class StreamFeed {
     const feed = new StreamFeed(engine, request);
     try {
       const { invocationId: id } = request;
-      const isRemote = id !== undefined && engine.tables.partitions.remoteOwnerOf(id) !== undefined;
-      feed.#start(wake, isRemote ? await findRemoteWriter(engine, { id, key: feed.#key }) : undefined);
+      const isKnown = id === undefined || engine.tables.invocations.get(id) !== undefined;
+      feed.#start(wake, isKnown ? undefined : await findWriter(engine, { id, key: feed.#key }));
       await new Promise<void>((resolve, reject) => engine.whenDurable(resolve, reject));
     } catch (error) {
       feed.close();
@@ -257,6 +253,8 @@ export class StreamFeed {
       case "stopped":
       case "withdrawn":
         return { type: kind, id, invocationId, execution };
+      case "execution-failed":
+        return { type: "failed", id, invocationId, execution };
       default:
         return this.#request.invocationId === undefined
           ? { type: "end", id, invocationId, outcome: kind }

@@ -32,9 +32,9 @@ export function isJsonType(contentType: string): boolean {
   return JSON_TYPE.test(contentType);
 }
 
-/** Parses a JSON body. Returns undefined if it is empty. */
-export function parseBody(body: Uint8Array, contentType: string | undefined): unknown {
-  if (body.length === 0) return undefined;
+/** Decodes a JSON body, and makes the checks that precede parsing. */
+export function bodyText(body: Uint8Array, contentType: string | undefined): string {
+  if (body.length === 0) return "";
   if (contentType === undefined || !isJsonType(contentType)) {
     throw new HoldfastError("media-type-unsupported", { contentType: contentType ?? "" });
   }
@@ -42,6 +42,13 @@ export function parseBody(body: Uint8Array, contentType: string | undefined): un
   if (text === undefined) throw new HoldfastError("body-invalid-json", { reason: "it is not valid UTF-8" });
   const excess = excessReason(text, DEPTH_MAX);
   if (excess !== undefined) throw invalid(`it ${excess}`);
+  return text;
+}
+
+/** Parses a JSON body. Returns undefined if it is empty. */
+export function parseBody(body: Uint8Array, contentType: string | undefined): unknown {
+  if (body.length === 0) return undefined;
+  const text = bodyText(body, contentType);
   let value: unknown;
   try {
     value = parseRequest(text);

@@ -44,7 +44,7 @@ export function headerFilter(patterns: readonly string[]): HeaderFilter {
     !SECRET.includes(name) &&
     // These headers only apply to the connection.
     !HOP_BY_HOP.has(name) &&
-    !RESERVED_PREFIXES.some((prefix) => name.startsWith(prefix)) &&
+    !isReservedHeader(name) &&
     wanted.some((matches) => matches(name)) &&
     !unwanted.some((matches) => matches(name));
   return (headers) => {
@@ -63,6 +63,11 @@ export function headerFilter(patterns: readonly string[]): HeaderFilter {
     }
     return stored;
   };
+}
+
+/** `name` must be lowercase. */
+export function isReservedHeader(name: string): boolean {
+  return RESERVED_PREFIXES.some((prefix) => name.startsWith(prefix));
 }
 
 /** `name` must be lowercase. */

@@ -1,11 +1,21 @@
 /** Finds queues that move so slowly that calls wait a long time, and tenants that are starved by another tenant's backlog. */
 
-import { isInBacklog, limitWaitOf, objectKeyOf, pausesOf, throttleOf, type Target } from "@holdfast/engine";
+import {
+  isInBacklog,
+  limitWaitOf,
+  objectKeyOf,
+  pausesOf,
+  slotsOf,
+  throttleOf,
+  type Target,
+} from "@holdfast/engine";
 import { counted, formatDuration, MINUTE, sentenceTime, type IncidentSeverity } from "@holdfast/protocol";
 
 import { limitWaitText } from "../engine/limit-wait.ts";
 import { describeAction, openAction, RULES_ACTION } from "./actions.ts";
+import { addTags } from "./failed-undos.ts";
 import { mostCommon, pageOf, short, worstOf, type Finding } from "./finding.ts";
+import { INTERRUPT_ADVICE, MANY, SLOW_MS_MIN } from "./slow-steps.ts";
 import { BLOCKED_MS } from "./standing-queues.ts";
 import { tagsOf, tenantTag, whose, type Seen, type Survey } from "./survey.ts";
 import type { Waiting } from "./waiting-calls.ts";
@@ -16,6 +26,8 @@ const LONG_MS = 15 * MINUTE;
 const FRONT = 20;
 /** The maximum number of starved calls whose start time is estimated. */
 const ESTIMATES_MAX = 10;
+/** The maximum number of running calls that are read to find the holders of a limit's slots. */
+const HOLDERS_MAX = 500;
 const STATUSES = ["ready", "queued"];
 
 type Call = Seen & { readonly target: Target };
@@ -26,11 +38,14 @@ type Starvation = {
   readonly severity: IncidentSeverity;
 };
 
-/** Finds backlogs. `others` holds the findings about running and failing calls. */
+/**
+ * Finds backlogs. `others` holds the findings about running and failing calls. A backlog behind hung steps is added to their
+ * finding in that array.
+ */
 export async function findBacklogs(
   survey: Survey,
   waiting: readonly Waiting[],
-  others: readonly Finding[],
+  others: Finding[],
 ): Promise<Finding[]> {
   const findings = findAttemptLimit(survey);
   const delayed: Waiting[] = [];
@@ -44,18 +59,65 @@ export async function findBacklogs(
     if (oldest === undefined || (starvation === undefined && survey.now - oldest.since < NOTABLE_MS))
       continue;
     const backlog = findingOf(survey, oldest, calls, starvation);
-    const hung = others.find((one) => one.kind === "slow-step" && one.service === service);
-    const running = survey.count((group) => group.service === service && group.status === "running");
-    // If hung steps hold all concurrency slots, report the backlog as part of the slow-step incident. The ledger merges
-    // findings that have the same identity.
-    if (hung === undefined || running > hung.calls || oldest.status !== "ready") findings.push(backlog);
-    else {
-      const impact = `${counted(backlog.calls, "call is", "calls are")} waiting for a concurrency slot`;
-      const { severity, calls: count, callIds = [] } = backlog;
-      findings.push({ ...hung, severity, calls: count, callIds, impact });
-    }
+    const holders = await stalledHolders(survey, oldest);
+    const at = others.findIndex(
+      ({ kind, callIds }) => kind === "slow-step" && holders.some(({ id }) => callIds?.includes(id)),
+    );
+    const hung = others[at];
+    if (hung !== undefined) others[at] = withBacklog(hung, backlog);
+    else findings.push(holders[0] === undefined ? backlog : withStalledHolder(survey, backlog, holders[0]));
   }
   return findings;
+}
+
+type Holder = { readonly id: string; readonly step: string; readonly since: number };
+
+/**
+ * Returns the running calls that hold the concurrency slots for which `call` is waiting, if each of them has been in one step
+ * for a long time. Otherwise the queue is still moving, and the result is empty.
+ */
+async function stalledHolders(survey: Survey, call: Waiting): Promise<Holder[]> {
+  const { engine, now } = survey;
+  const waiter = engine.tables.invocations.get(call.id);
+  const wait = waiter?.status === "ready" ? limitWaitOf(engine.tables, waiter, now) : undefined;
+  if (wait === undefined || (!wait.isFull && wait.shared === undefined)) return [];
+  const { service, scope = "" } = call.target;
+  const among = wait.scope === undefined ? { service } : { containing: [scope] };
+  const holders: Holder[] = [];
+  for await (const row of survey.rows({ ...among, status: ["running"] }, HOLDERS_MAX, "newest")) {
+    if (row.status !== "running" || !slotsOf(row).includes(wait.bucket)) continue;
+    const step = [...row.open.values()].find(
+      ({ kind, since }) => kind === "run" && now - since >= SLOW_MS_MIN,
+    );
+    if (step === undefined) return [];
+    holders.push({ id: row.id, step: step.detail, since: step.since });
+  }
+  // The search reads the last checkpoint, so it misses the holders that have started since then.
+  const slots = engine.tables.buckets.get(wait.bucket)?.running ?? 0;
+  return holders.length < Math.min(slots, HOLDERS_MAX) ? [] : holders.sort((a, b) => a.since - b.since);
+}
+
+function withBacklog(hung: Finding, backlog: Finding): Finding {
+  const calls = hung.calls + backlog.calls;
+  const from = whose(backlog.tags, backlog.calls > (backlog.callIds?.length ?? 0));
+  return {
+    ...hung,
+    severity: worstOf(hung.severity, backlog.severity, calls >= MANY ? "page" : "note"),
+    calls,
+    callIds: [...(hung.callIds ?? []), ...(backlog.callIds ?? [])],
+    tags: addTags(hung.tags, backlog.tags),
+    impact: `${hung.impact}; ${counted(backlog.calls, "call")}${from} ${backlog.calls === 1 ? "is" : "are"} waiting for a concurrency slot`,
+  };
+}
+
+/** Without a usual duration, the step may be hung or merely long, so the advice covers both cases. */
+function withStalledHolder({ now }: Survey, backlog: Finding, { id, step, since }: Holder): Finding {
+  return {
+    ...backlog,
+    cause: `${backlog.cause}. Every running call that holds a slot is in a long step. Step "${short(step)}" has been running for ${formatDuration(now - since, 2)}`,
+    outlook: `If these steps are hung, a higher limit only starts more calls that hang. ${INTERRUPT_ADVICE}. If the duration is normal: ${backlog.outlook}`,
+    actions: [describeAction("Inspect the call that has held a slot longest", id), ...backlog.actions],
+  };
 }
 
 /** Returns true if another incident explains why the call is waiting, such as a pause or a stuck lock holder. */

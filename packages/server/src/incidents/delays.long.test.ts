@@ -68,6 +68,55 @@ test("calls that wait for the slot of a hung step belong to its incident", async
   );
 });
 
+test("a hung provider that holds every slot pages, and names the customers who are waiting", async (t) => {
+  let ms = 1_000;
+  const load = handler({ tags }, (ctx) => ctx.run("download", () => harness.takes(ms)));
+  const files = service("files", { load, poll: (ctx) => ctx.run("poll", () => harness.takes(86_400_000)) });
+  const harness = await WatchHarness.start(t, [files]);
+  await repeat(12, () => harness.past.client.send(files.load, "earlier"));
+  await harness.after(10);
+  ms = 86_400_000;
+  await harness.setRule("handler:files/load", { concurrency: 3 });
+  await repeat(3, (n) => harness.past.client.send(files.load, `holder${n}`));
+  await repeat(30, () => harness.past.client.send(files.load, "waiting"));
+  // A running call of another handler does not hold a slot.
+  await harness.past.client.send(files.poll);
+  const [incident, ...others] = (await harness.after(7)).open;
+  assert.deepEqual([incident.kind, incident.severity, incident.calls, others], ["slow-step", "page", 33, []]);
+  assert.equal(incident.tags[0].values[0].value, "waiting");
+  assert.match(incident.outlook, /pause and resume/);
+});
+
+test("a hung step does not page while the other slots of its limit serve short calls", async (t) => {
+  const files = service("files", { load: (ctx, ms: number) => ctx.run("download", () => harness.takes(ms)) });
+  const harness = await WatchHarness.start(t, [files]);
+  await harness.setRule("handler:files/*", { concurrency: 2 });
+  await harness.past.client.send(files.load, 86_400_000);
+  await repeat(110, () => harness.past.client.send(files.load, 5_000));
+  assert.deepEqual((await harness.kindsAfter(7)).toSorted(), ["backlog note", "slow-step ticket"]);
+});
+
+test("the steps of other services count among the holders of a scope's slots", async (t) => {
+  const load = (ctx) => ctx.run("download", () => harness.takes(86_400_000));
+  const files = service("files", { load });
+  const harness = await WatchHarness.start(t, [files, mail]);
+  await harness.setRule("acme", { concurrency: 1 });
+  await harness.past.client.send(files.load, undefined, { scope: "acme" });
+  await repeat(10, () => harness.past.client.send(mail.send, "waiting", { scope: "acme" }));
+  assert.deepEqual(await harness.kindsAfter(61), ["slow-step page"]);
+});
+
+test("a backlog behind long steps without a history names the step before it suggests a higher limit", async (t) => {
+  const files = service("files", { load: (ctx) => ctx.run("download", () => harness.takes(86_400_000)) });
+  const harness = await WatchHarness.start(t, [files]);
+  await harness.setRule("handler:files/*", { concurrency: 1 });
+  await repeat(2, () => harness.past.client.send(files.load));
+  const [{ kind, cause, outlook }] = (await harness.after(16)).open;
+  assert.equal(kind, "backlog");
+  assert.match(cause, /Step "download" has been running for 1\dm/);
+  assert.match(outlook, /^If these steps are hung, .*pause and resume/);
+});
+
 test("a key whose queue moves too slowly is a backlog", async (t) => {
   const ledger = object("ledger", { post: (ctx) => ctx.sleep("1m") });
   const harness = await WatchHarness.start(t, [ledger]);

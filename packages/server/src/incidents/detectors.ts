@@ -12,6 +12,7 @@ import { FailedUndoWatch } from "./failed-undos.ts";
 import { findFinalFailures } from "./final-failures.ts";
 import type { Finding } from "./finding.ts";
 import type { Ledger } from "./ledger.ts";
+import { findMissedEvents } from "./missed-events.ts";
 import { findPauses } from "./pauses.ts";
 import { RejectionWatch } from "./rejections.ts";
 import { findSlowSteps } from "./slow-steps.ts";
@@ -21,6 +22,7 @@ import { findStoppedCalls } from "./stopped-calls.ts";
 import { StoppedSchedules } from "./stopped-schedules.ts";
 import { findFillingDisk, findProblems } from "./surroundings.ts";
 import { Survey } from "./survey.ts";
+import { UnhandledFailures } from "./unhandled-failures.ts";
 import { UnservedCalls, type Unserved } from "./unserved-calls.ts";
 import { Usual } from "./usual.ts";
 import { readWaitingCalls } from "./waiting-calls.ts";
@@ -50,6 +52,7 @@ export class Detectors implements FindingSource {
   readonly #startedAt: number;
   readonly #unserved = new UnservedCalls();
   readonly #schedules = new StoppedSchedules();
+  readonly #failures = new UnhandledFailures();
   readonly #slowdowns: Slowdowns;
   readonly #rejections: RejectionWatch;
   readonly #undos: FailedUndoWatch;
@@ -75,7 +78,7 @@ export class Detectors implements FindingSource {
     const findings = await this.#find(survey, ledger);
     return () => {
       this.#hasChecked = true;
-      const undos = this.#undos.take(survey);
+      const undos = this.#undos.take();
       return { findings: [...findings, ...undos.findings], changes: undos.changes };
     };
   }
@@ -92,18 +95,22 @@ export class Detectors implements FindingSource {
     findings.push(...(await findCalleeWaits(survey)));
     findings.push(...(await findSlowSteps(survey, usual, this.#startedAt)));
     findings.push(...(await findFinalFailures(survey, usual)));
-    await this.#undos.searchStoreOnce(survey);
+    await this.#undos.prepare(survey, ledger.openFindings());
     const waiting = await readWaitingCalls(survey);
+    const queues = await findStandingQueues(survey, findings);
+    const backlogs = await findBacklogs(survey, waiting, findings);
     return [
       ...findings,
-      ...(await findStandingQueues(survey, findings)),
-      ...(await findBacklogs(survey, waiting, findings)),
+      ...queues,
+      ...backlogs,
       ...(await this.#schedules.find(survey, usual, findings, (identity) => ledger.closedAt(identity))),
       ...(await this.#slowdowns.find(survey, usual, this.#sources.history.latestDurations())),
       ...(await this.#rejections.find(survey)),
+      ...findMissedEvents(this.#engine.tables),
       ...findProblems(survey, [...this.#sources.problems(), ...ledger.unreadable, ...this.#undos.unreadable]),
       ...(await findFillingDisk(survey, usual)),
       ...(await findPauses(survey, waiting)),
+      ...(await this.#failures.find(survey, ledger, findings)),
     ];
   }
 }

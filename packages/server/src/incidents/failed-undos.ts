@@ -1,6 +1,7 @@
 /**
  * Finds invocations that completed with a step that could not be undone, such as a refund that the bank rejected. Those undo
- * steps are never retried, so the incident keeps collecting invocations until an operator acknowledges it.
+ * steps are never retried, so the incident keeps collecting invocations until an operator acknowledges it. Steps with
+ * an unknown outcome that were not undone form a separate incident, which can also be resolved (`skipped-undos.ts`).
  *
  * The engine collects these invocations in memory as they complete. After startup, the store is searched once for any that
  * an earlier process did not report. The cursor is stored in the same record as the incident, so no invocation is reported
@@ -8,18 +9,23 @@
  */
 
 import type { DocumentChange } from "@holdfast/engine";
-import { counted, HoldfastError, type HitTag } from "@holdfast/protocol";
+import { counted, HoldfastError, SKIPPED_UNDO_KEY, type HitTag } from "@holdfast/protocol";
 
 import { shape, StoredDocument } from "../base/stored-document.ts";
 import { documentText } from "../engine/documents.ts";
 import type { Engine } from "../engine/engine.ts";
-import { FAILED_UNDOS_MAX, NOT_UNDONE, type HandlerUndos } from "../metrics/failed-undos.ts";
+import {
+  FAILED_UNDOS_MAX,
+  NOT_UNDONE,
+  type HandlerUndos,
+  type UndoProblem,
+} from "../metrics/failed-undos.ts";
 import { describeAction } from "./actions.ts";
 import { nameOf, pageOf, short, type Finding } from "./finding.ts";
+import { skippedUndoFields, SkippedUndoReview } from "./skipped-undos.ts";
 import { tagsOf, type Survey } from "./survey.ts";
 
 const CURSOR_KEY = "incident-cursors/failed-undos";
-const IDENTITY_PREFIX = "failed-undo ";
 /** The number of invocations at which the incident becomes urgent. */
 const MANY = 10;
 const TAG_VALUES_MAX = 20;
@@ -42,6 +48,9 @@ export class FailedUndoWatch {
    */
   readonly unreadable: HoldfastError[] = [];
   readonly #engine: Engine;
+  readonly #skipped = new SkippedUndoReview();
+  /** The findings of the open incidents, as of the current check. */
+  #open: readonly Finding[] = [];
   #cursor: Cursor = { at: 0, ids: [] };
   #hasSearched = false;
 
@@ -53,12 +62,22 @@ export class FailedUndoWatch {
     else this.#cursor = stored;
   }
 
-  async searchStoreOnce(survey: Survey): Promise<void> {
+  /** Call in every check, before `take`. `open` has the findings of all open incidents. */
+  async prepare(survey: Survey, open: readonly Finding[]): Promise<void> {
+    await this.#searchStoreOnce(survey);
+    const about = (problem: UndoProblem): Finding[] =>
+      open.filter(({ identity }) => identity.startsWith(`${problem} `));
+    this.#open = [...about("failed-undo"), ...(await this.#skipped.review(survey, about("skipped-undo")))];
+  }
+
+  async #searchStoreOnce(survey: Survey): Promise<void> {
     if (this.#hasSearched) return;
     for (const [handler] of survey.handlers(({ result }) => result === "failure")) {
-      const conditions = { ...handler, result: "failure", containing: [NOT_UNDONE] };
-      for await (const row of survey.rows(conditions, FAILED_UNDOS_MAX, "newest"))
-        if (this.#isNew(row.id, row.completedAt)) this.#engine.meters.failedUndos.note(row);
+      for (const key of [NOT_UNDONE, SKIPPED_UNDO_KEY]) {
+        const conditions = { ...handler, result: "failure", containing: [key] };
+        for await (const row of survey.rows(conditions, FAILED_UNDOS_MAX, "newest"))
+          if (this.#isNew(row.id, row.completedAt)) this.#engine.meters.failedUndos.note(row);
+      }
     }
     this.#hasSearched = true;
   }
@@ -67,17 +86,16 @@ export class FailedUndoWatch {
    * Returns the current findings and the cursor update. The caller must pass the findings to the ledger and store the
    * changes before it awaits anything.
    */
-  take({ known }: Survey): { readonly findings: Finding[]; readonly changes: DocumentChange[] } {
-    const open = [...known].filter(([identity]) => identity.startsWith(IDENTITY_PREFIX));
-    const findings = new Map(open.map(([identity, { finding }]) => [identity, finding]));
+  take(): { readonly findings: Finding[]; readonly changes: DocumentChange[] } {
+    const findings = new Map(this.#open.map((finding) => [finding.identity, finding]));
     const added = this.#engine.meters.failedUndos
       .take()
       .filter(({ lastAt }) => lastAt >= this.#cursor.at)
       .map((undos) => ({ ...undos, listed: undos.listed.filter(({ id, at }) => this.#isNew(id, at)) }))
       .filter(({ listed, unlisted }) => listed.length + unlisted > 0);
     for (const undos of added) {
-      const identity = IDENTITY_PREFIX + nameOf(undos);
-      findings.set(identity, findingOf(identity, undos, findings.get(identity)));
+      const identity = `${undos.problem} ${nameOf(undos)}`;
+      findings.set(identity, findingOf(this.#engine, identity, undos, findings.get(identity)));
     }
     return { findings: [...findings.values()], changes: this.#advance(added) };
   }
@@ -95,7 +113,12 @@ export class FailedUndoWatch {
   }
 }
 
-function findingOf(identity: string, undos: HandlerUndos, before: Finding | undefined): Finding {
+function findingOf(
+  engine: Engine,
+  identity: string,
+  undos: HandlerUndos,
+  before: Finding | undefined,
+): Finding {
   const { service, handler, unlisted, lastAt } = undos;
   const listed = undos.listed.toSorted((a, b) => a.at - b.at);
   const calls = (before?.calls ?? 0) + listed.length + unlisted;
@@ -117,7 +140,7 @@ function findingOf(identity: string, undos: HandlerUndos, before: Finding | unde
     impact: `${counted(calls, "call")} ended with a step that was not undone`,
     cause: short(listed.at(-1)?.cause ?? before?.cause ?? ""),
     outlook:
-      "The undo step or cleanup is not retried. For each call, check whether the step is still in effect. If it is, reverse it manually. Then acknowledge this incident",
+      "The undo step or cleanup is not retried. For each call, check whether the step is still in effect. If it is, reverse it manually and record it as undone. Then acknowledge this incident",
     calls,
     invocations,
     tags: addTags(before?.tags ?? [], tagsOf(listed, failures)),
@@ -126,6 +149,7 @@ function findingOf(identity: string, undos: HandlerUndos, before: Finding | unde
       first === undefined
         ? []
         : [describeAction(calls === 1 ? "Inspect the call" : "Inspect the first call", first)],
+    ...(undos.problem === "skipped-undo" && skippedUndoFields(engine, undos, calls, invocations)),
   };
 }
 

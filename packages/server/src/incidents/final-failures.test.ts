@@ -60,7 +60,7 @@ test("a new surge does not include an earlier one that was resolved", async (t) 
   assert.ok(Date.parse(since) > began - 5 * MINUTE, since);
 });
 
-test("a surge at the end of an undo outage notes that its rate may be overstated", async (t) => {
+test("a surge at the end of an undo outage does not page, and notes that its rate may be overstated", async (t) => {
   let isDown = false;
   const undo = () => assert.ok(!isDown, "the provider is down");
   const retry = { attempts: 100, initial: "5m", max: "5m" } as const;
@@ -80,9 +80,11 @@ test("a surge at the end of an undo outage notes that its rate may be overstated
   isDown = true;
   await run(8);
   isDown = false;
-  await harness.after(20);
+  // The harness writes a checkpoint only at the end of `after`, and a check sees no failed rows before that.
+  for (let minutes = 0; minutes < 20; minutes += 2) await harness.after(2);
   const { open, healed } = await harness.after(0);
-  const { impact, actions } = [...open, ...healed].find(({ kind }) => kind === "failing");
+  const { impact, actions, severity } = [...open, ...healed].find(({ kind }) => kind === "failing");
+  assert.equal(severity, "ticket");
   assert.match(impact, /rate \d+%\)\. An undo step was failing, .* the rate may be overstated$/);
   assert.deepEqual(
     actions.map(({ kind }) => kind),

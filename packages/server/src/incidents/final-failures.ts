@@ -3,12 +3,11 @@
  * an incident.
  */
 
-import { failureGroupOf, failureSeen, type Tables } from "@holdfast/engine";
+import { failureGroupOf, failureSeen, isUndoOf, type Tables } from "@holdfast/engine";
 import {
   HOUR,
   MINUTE,
   counted,
-  isUndoName,
   sentenceTime,
   type HistorySeries,
   type IncidentAction,
@@ -174,16 +173,25 @@ async function readFailures(survey: Survey, of: Handler, surge: Surge) {
       tags: extras?.tags,
       createdAt,
       isExpired: hasExpired(row),
+      isSubscriber: row.source.kind === "event",
       // If the handler were paused, a calling invocation would wait instead of failing. That could be worse: the caller may
       // have a fallback, or may hold a key or a slot that other calls need.
       forbidsPause: isLostInPause(row) || row.source.kind === "invocation",
       isKilled: wasKilledByPolicy(tables, row),
       isDelayedByUndo:
         row.completedAt - row.startedAt >= MINUTE &&
-        row.events.some(({ relatedCommandName }) => isUndoName(relatedCommandName)),
+        row.events.some(({ relatedCommandName }) => isUndoOf(row, relatedCommandName)),
     });
   }
   return cancelled > read.length && read.length < FAILED_MIN ? undefined : read;
+}
+
+function whoKnows(failures: ReadonlyArray<{ readonly isSubscriber: boolean }>): string {
+  const subscribers = failures.filter(({ isSubscriber }) => isSubscriber).length;
+  if (subscribers === 0) return "Their callers have received the error";
+  return subscribers === failures.length
+    ? "The senders of their events received no error"
+    : "Direct callers have received the error, but the senders of events have not";
 }
 
 function wasKilledByPolicy(tables: Tables, row: Row): boolean {
@@ -220,7 +228,8 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
   const createdAfter = iso(Math.min(surge.at, ...read.map(({ createdAt }) => createdAt - 1)));
   const list = { ...of, result: "failure", createdAfter };
   const tags = tagsOf(read, list);
-  const severity = surge.share >= 0.5 ? "page" : "ticket";
+  // A failure that an undo step delayed says nothing about the current failure rate. That undo step had its own incident.
+  const severity = (isAfterUndo ? undelayedShare(surge.share, read) : surge.share) >= 0.5 ? "page" : "ticket";
   const isExpiring = newest?.isExpired === true;
   const paused = isExpiring && isPaused(tables, of) ? "The handler is paused. " : "";
   const failures = pageOf(["failures"], { service: of.service });
@@ -250,7 +259,7 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
     impact: `${counted(failed, "call")}${whose(tags, read.length < failed)} failed permanently (recent failure rate ${shareText({ ...surge, usualShare })})${isAfterUndo ? DELAYED_ADVICE : ""}`,
     ...(cause && { cause }),
     causes: [change ?? [], error ?? []].flat(),
-    outlook: `The failed calls are not retried. Their callers have received the error${read.some((one) => one.isKilled) ? KILLED_ADVICE : ""}${after?.advice ?? ""}`,
+    outlook: `The failed calls are not retried. ${whoKnows(read)}${read.some((one) => one.isKilled) ? KILLED_ADVICE : ""}${after?.advice ?? ""}`,
     calls: failed,
     tags,
     page: pageOf(["invocations"], list),
@@ -274,6 +283,14 @@ function mayBeDelayed(
 ): boolean {
   if (read.length === 0) return known.has(stuckUndoIdentity(of));
   return read.filter((one) => one.isDelayedByUndo).length >= read.length / 3;
+}
+
+/** Returns the failure rate without the calls that an undo step delayed. `read` is a sample of the failed calls. */
+function undelayedShare(share: number, read: ReadonlyArray<{ readonly isDelayedByUndo: boolean }>): number {
+  const undelayed = read.filter((one) => !one.isDelayedByUndo).length;
+  if (undelayed === 0) return 0;
+  const failed = (share * undelayed) / read.length;
+  return failed / (failed + 1 - share);
 }
 
 /** `title` and `advice` are appended to the finding's title and outlook. */

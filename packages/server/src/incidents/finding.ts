@@ -33,6 +33,8 @@ export type DetectorState = {
   /** The longest wait in a backlog, in ms. It replaces `calls` as the measure of how bad the backlog is. */
   readonly waitedMs?: number;
   readonly missed?: readonly MissedRange[];
+  /** The completion time of the newest failure that the finding includes. */
+  readonly newestFailureAt?: number;
   /** True if the finding is only about completed invocations. */
   readonly isFinal?: true;
   /** With several partitions, the number of calls in the title, and the time of the first pause if all of them are paused. */

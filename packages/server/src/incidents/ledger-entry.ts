@@ -37,7 +37,7 @@ export type Entry = {
   severity: IncidentSeverity;
   /** The time at which the incident reached this severity. */
   risenAt: number;
-  /** The finding with the most calls, or with the longest wait. */
+  /** The finding with the most calls, or with the longest wait. For an incident that lists invocations, the latest finding. */
   worst: StoredFinding;
   /** The first few `callIds` of the most recent finding. */
   callIds?: readonly string[];
@@ -76,6 +76,7 @@ const state = object<DetectorState>({
       object<MissedRange>({ schedule: string, first: number, last: number, count: number, isMore: boolean }),
     ),
   ),
+  newestFailureAt: optional(number),
   isFinal: flag,
   stopped: optional(
     object<{ count: number; pausedAt?: number }>({ count: number, pausedAt: optional(number) }),

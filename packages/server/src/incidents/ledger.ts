@@ -139,6 +139,13 @@ export class Ledger {
     return this.#over.find(({ worst }) => worst.identity === identity)?.healedAt ?? 0;
   }
 
+  /** Returns the finding that an operator last closed with an acknowledgement, if its incident is retained. */
+  acknowledgedFinding(identity: string): Finding | undefined {
+    return this.#over.find(
+      ({ worst, acknowledgement }) => worst.identity === identity && acknowledgement !== undefined,
+    )?.worst;
+  }
+
   update(all: readonly Finding[], now: number): Update {
     const update: Update = { news: [], changes: [] };
     const findings = mergeFindings(all);
@@ -303,8 +310,10 @@ export class Ledger {
       entry.firstFailureAt = Math.min(entry.firstFailureAt ?? Infinity, firstFailureAt);
     entry.callIds = callIds.slice(0, CALL_IDS_MAX);
     for (const id of callIds) if (!this.#incidentOfCall.has(id)) this.#incidentOfCall.set(id, entry.id);
-    if (extentOf(finding) > extentOf(entry.worst)) this.#grown.add(entry);
-    if (extentOf(finding) >= extentOf(entry.worst)) entry.worst = finding;
+    // The list of invocations to repair can also shrink, and an acknowledgement applies to the current list.
+    const hasNewList = finding.invocations?.join() !== entry.worst.invocations?.join();
+    if (hasNewList || extentOf(finding) > extentOf(entry.worst)) this.#grown.add(entry);
+    if (hasNewList || extentOf(finding) >= extentOf(entry.worst)) entry.worst = finding;
     if (now - entry.seenAt >= graceMs && rank(finding.severity) < rank(entry.severity)) {
       if (entry.severity === (entry.counted ?? "note")) entry.risenAt = now;
       entry.severity = finding.severity;
@@ -410,12 +419,14 @@ export class Ledger {
 
   /**
    * Drops old closed incidents, starting with notes. Incidents closed by an acknowledgement are dropped last, because
-   * `closedAt` needs them.
+   * `closedAt` and `acknowledgedFinding` need them.
    */
   #forgetOld(now: number): DocumentChange[] {
     const young = this.#over.filter(({ healedAt = now }) => now - healedAt < OVER_KEPT_MS);
-    const order = ({ counted, worst }: Entry): number =>
-      worst.requiresAcknowledgement === true ? -1 : Number(counted === "note");
+    const order = ({ counted, worst, acknowledgement }: Entry): number =>
+      worst.requiresAcknowledgement === true && (worst.kind !== "failed" || acknowledgement !== undefined)
+        ? -1
+        : Number(counted === "note");
     const kept = new Set(young.toSorted((a, b) => order(a) - order(b)).slice(0, OVER_MAX));
     const old = this.#over.filter((entry) => !kept.has(entry));
     this.#over = this.#over.filter((entry) => kept.has(entry));

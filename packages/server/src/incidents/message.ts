@@ -41,7 +41,7 @@ function linesOf(event: News["event"], incident: Incident, newCauses: readonly s
   if (event === "healed")
     return [`Resolved: ${inUtc(title)}`, `The incident lasted ${inUtc(incidentTimes(incident))}`];
   // PagerDuty opens a new alert for an unacknowledged incident, so that event also needs the details.
-  const urgency = severity === "page" ? "Urgent" : "Low priority";
+  const urgency = { page: "Urgent", ticket: "Non-urgent", note: "Low priority" }[severity];
   const headline = `${event === "unacknowledged" ? "No longer acknowledged" : urgency}: ${inUtc(title)}`;
   return [
     headline,

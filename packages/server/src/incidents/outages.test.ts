@@ -176,7 +176,7 @@ test("a call that is paused by a different error sends an alert, even if its han
   await harness.after(0);
   assert.equal((await harness.after(2)).open[0].acknowledged, undefined);
   await harness.sent(3);
-  assert.match(harness.taken[2].text, /^Low priority: .*\nNew error in 1 call: no account\n/);
+  assert.match(harness.taken[2].text, /^Non-urgent: .*\nNew error in 1 call: no account\n/);
   await harness.release("first", [points]);
   await harness.after(20);
   assert.deepEqual(

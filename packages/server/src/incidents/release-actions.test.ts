@@ -103,8 +103,8 @@ test("a rollback that removes a handler warns about its delayed calls and its sc
   await harness.after(0);
   const { warnings } = await rollBack({ dryRun: true });
   assert.deepEqual(warnings, [
-    "1 delayed or queued call to plain/remind will have no handler. Each call still starts when it is due, then fails, and is paused when its retries run out. It resumes automatically when a release restores the handler.",
-    "The schedule plain/sweep will stop, because the target release does not declare it.",
+    "1 delayed or queued call to plain/remind will have no handler. Each call runs on the earlier deployment if that still serves the handler. Otherwise, it still starts when it is due, then fails, and is paused when its retries run out. It resumes automatically when a release restores the handler.",
+    "The schedule plain/sweep will stop, because the release does not declare it.",
   ]);
 });
 
@@ -216,7 +216,7 @@ test("a rollback warns about a schedule that stops, even if its handler keeps an
   const { warnings } = await rollBack({ dryRun: true, to });
   assert.deepEqual(
     warnings.filter((text) => text.includes("schedule")),
-    ["The schedule plain/go/us will stop, because the target release does not declare it."],
+    ["The schedule plain/go/us will stop, because the release does not declare it."],
   );
 });
 

@@ -117,49 +117,20 @@ function unreadable({ row, history }: Schedule): ScheduleProblem {
 }
 
 /**
- * Reports a schedule that the code no longer declares. If the schedule was paused before its removal, or a release renamed
- * it, the removal is considered intentional and is not reported.
+ * Reports a schedule that the code no longer declares. If the schedule was paused before its removal, the
+ * removal is considered intentional and is not reported.
  */
-function undeclared({ tables, row }: Schedule): ScheduleProblem | undefined {
+function undeclared({ row }: Schedule): ScheduleProblem | undefined {
   if (row.paused !== undefined || row.counts.ran === 0) return undefined;
   const since = row.absences?.at(-1)?.from ?? row.modifiedAt;
-  if (wasRenamed(tables, row, since)) return undefined;
   return {
     type: "undeclared",
     severity: "ticket",
     since,
     occurrences: 0,
     outlook:
-      "The schedule does not run until a release declares it again. If you removed it on purpose, delete the schedule",
+      "The schedule does not run until a release declares it again. If you removed it on purpose, or renamed it without renamedFrom, delete the schedule",
   };
-}
-
-/**
- * Returns true if the release at `since` appears to have renamed this schedule. Among the schedules with the same handler,
- * or those with the same timing, the release must have added at least as many as it dropped.
- */
-function wasRenamed({ schedules }: Tables, row: Readonly<ScheduleRow>, since: number): boolean {
-  const own = settingsOfSchedule(row);
-  const timingOf = ({ cron, every }: Pick<typeof own, "cron" | "every">): string =>
-    JSON.stringify([cron, every]);
-  const present = Array.from(schedules.declared(), (other) => ({
-    ...other,
-    settings: settingsOfSchedule(other),
-  }));
-  // Include the schedules that have been deleted since that release.
-  const all = [...present, ...schedules.deletedProfiles(0)];
-  const added = all.filter(
-    ({ name, createdAt, absences = [] }) =>
-      name !== row.name && (createdAt === since || absences.some(({ until }) => until === since)),
-  );
-  const dropped = all.filter(
-    ({ name, absences = [] }) => name === row.name || absences.some(({ from }) => from === since),
-  );
-  return [nameOf, timingOf].some((keyOf) => {
-    const count = (some: typeof all): number =>
-      some.filter(({ settings }) => keyOf(settings) === keyOf(own)).length;
-    return count(added) >= Math.max(1, count(dropped));
-  });
 }
 
 function pausedProblem({ row, history, now }: Schedule, reason: string): ScheduleProblem {

@@ -106,7 +106,9 @@ test("among many schedules, those whose handler is gone are one incident, even b
 test("a declared schedule that a release drops is a ticket, and a renamed one is not", async (t) => {
   const harness = await WatchHarness.start(t, [jobs(DAILY)]);
   await harness.after(6);
-  await harness.release("second", [jobs(DAILY, ok, "renamed")]);
+  await harness.release("second", [
+    service("jobs", { renamed: handler({ schedule: DAILY, renamedFrom: "payout" }, ok) }),
+  ]);
   assert.deepEqual(await harness.kindsAfter(24 * 60), []);
   await harness.release("third", [jobs(undefined, ok, "renamed")]);
   assert.deepEqual(await titlesAfter(harness, 1), [
@@ -153,8 +155,14 @@ test("a count of failed runs that is limited by the entries read is shown as a l
 });
 
 test("a schedule may be renamed twice and back, but one new name does not hide two dropped schedules", async (t) => {
+  const formerNames = { summary: "report", digest: "summary" };
   const daily = (...names: string[]) => [
-    service("jobs", Object.fromEntries(names.map((name) => [name, handler({ schedule: DAILY }, ok)]))),
+    service(
+      "jobs",
+      Object.fromEntries(
+        names.map((name) => [name, handler({ schedule: DAILY, renamedFrom: formerNames[name] }, ok)]),
+      ),
+    ),
   ];
   const harness = await WatchHarness.start(t, daily("payout", "report"));
   await harness.after(6);

@@ -1,7 +1,7 @@
 /** Finds steps that have been running far longer than normal, and have not finished. */
 
-import { isWaitingForCallees } from "@holdfast/engine";
-import { HOUR, MINUTE, formatDuration, isUndoName } from "@holdfast/protocol";
+import { isUndoOf, isWaitingForCallees } from "@holdfast/engine";
+import { HOUR, MINUTE, formatDuration } from "@holdfast/protocol";
 
 import { stepSeriesName } from "../history/engine-history.ts";
 import { meanOf } from "../history/trends.ts";
@@ -15,12 +15,15 @@ import { seriesOf, type Usual } from "./usual.ts";
  * is unknown, the threshold is `SLOW_MS_WITHOUT_PAST`.
  */
 const FACTOR = 10;
-const SLOW_MS_MIN = 5 * MINUTE;
+export const SLOW_MS_MIN: number = 5 * MINUTE;
 const SLOW_MS_WITHOUT_PAST = HOUR;
 /** The number of hung calls at which the incident becomes urgent. */
-const MANY = 10;
+export const MANY = 10;
 
-type Running = Seen & { readonly step: string; readonly since: number };
+export const INTERRUPT_ADVICE: string =
+  "To interrupt a step and run it again, pause and resume its call. A timeout on the step does this automatically";
+
+type Running = Seen & { readonly step: string; readonly isUndo: boolean; readonly since: number };
 
 /** Finds slow steps. `startedAt` is the time at which this server started running attempts. */
 export async function findSlowSteps(survey: Survey, usual: Usual, startedAt: number): Promise<Finding[]> {
@@ -49,7 +52,12 @@ export async function findSlowSteps(survey: Survey, usual: Usual, startedAt: num
         (sum, { from, to }) => sum + Math.max(0, to - Math.max(from, began)),
         0,
       );
-      running.push({ ...survey.see(row), step: step.detail, since: began + rested });
+      running.push({
+        ...survey.see(row),
+        step: step.detail,
+        isUndo: isUndoOf(row, step.detail),
+        since: began + rested,
+      });
     }
     for (const [name, calls] of Map.groupBy(running, ({ step }) => stepSeriesName(step))) {
       const of = { ...handler, step: name };
@@ -57,7 +65,7 @@ export async function findSlowSteps(survey: Survey, usual: Usual, startedAt: num
         meanOf(seriesOf(await usual.week(now), "step", of)) ??
         meanOf(seriesOf(await usual.recent(now), "step", of));
       // Undo steps run too rarely to establish a normal duration, so they get the shorter threshold.
-      const withoutPastMs = isUndoName(name) ? SLOW_MS_MIN : SLOW_MS_WITHOUT_PAST;
+      const withoutPastMs = calls.some(({ isUndo }) => isUndo) ? SLOW_MS_MIN : SLOW_MS_WITHOUT_PAST;
       const slowMs = usualMs === undefined ? withoutPastMs : Math.max(SLOW_MS_MIN, FACTOR * usualMs);
       const slow = calls.filter(({ since }) => now - since >= slowMs).toSorted((a, b) => a.since - b.since);
       const [longest] = slow;
@@ -79,7 +87,7 @@ async function findingOf(
   usualMs: number | undefined,
 ): Promise<Finding> {
   const { who, behind, queued: _queued, ...hit } = await survey.hit(slow, { ...of, status: "running" });
-  const { id, step, since } = longest;
+  const { id, step, isUndo, since } = longest;
   const usually = usualMs === undefined ? "" : `, normally ${formatDuration(usualMs, 1)}`;
   return {
     identity: identityOf(of, step),
@@ -89,16 +97,14 @@ async function findingOf(
     since,
     title: `Step "${short(step)}" of ${nameOf(of)} has been running for ${formatDuration(survey.now - since, 2)}${usually}`,
     impact: who + behind,
-    outlook: "The step keeps running until it returns, or until the step or the handler times out",
+    outlook: `The step keeps running until it returns, or until the step or the handler times out. ${INTERRUPT_ADVICE}`,
     ...hit,
     ...(slow.length === 1 ? { page: pageOf(["invocations", id]) } : {}),
     actions: [
       describeAction(slow.length === 1 ? "Inspect the call" : "Inspect the slowest call", id),
       // Suggest cancelling only if a single call hangs, because many hanging calls point to an external cause. Never suggest
       // cancelling an undo step, which must be allowed to finish.
-      ...(slow.length === 1 && !isUndoName(step)
-        ? [cancelAction("Cancel the call and undo its steps", id)]
-        : []),
+      ...(slow.length === 1 && !isUndo ? [cancelAction("Cancel the call and undo its steps", id)] : []),
     ],
   };
 }

@@ -150,12 +150,15 @@ async function standing(
   const withoutEnd = endsAnyway
     ? "The queue resumes when the blocking call completes"
     : "The wait has no timeout, and every new call to this key joins the queue";
+  const awaitsEvent =
+    reason === "decision" && cause.waitingFor?.some(({ kind }) => kind === "event") === true;
+  const blocker = awaitsEvent ? "a call that is waiting for an event" : BLOCKERS[reason];
   return {
     identity: `queue ${queue.object}`,
     kind: "queue",
     severity: endsAnyway ? "note" : "ticket",
     ...about,
-    title: `Queue ${about.service}/${about.key} has been blocked since ${sentenceTime(queue.since)} by ${BLOCKERS[reason] ?? short(cause.target)}`,
+    title: `Queue ${about.service}/${about.key} has been blocked since ${sentenceTime(queue.since)} by ${blocker ?? short(cause.target)}`,
     outlook: until === undefined ? withoutEnd : `The wait ends at ${sentenceTime(Date.parse(until))}`,
     actions: [
       ...actionsFor(cause),

@@ -5,12 +5,12 @@ import {
   failureSeen,
   newestFailure,
   nextRetryOf,
-  openSteps,
+  isUndoing,
   pausesOf,
   type InvocationEvent,
   type Tables,
 } from "@holdfast/engine";
-import { isUndoName, MINUTE } from "@holdfast/protocol";
+import { MINUTE } from "@holdfast/protocol";
 import { failingSince } from "@holdfast/storage";
 
 import { isLostInPause } from "./actions.ts";
@@ -127,7 +127,7 @@ function stoppedOf(
     pause: pause && { at: pause.at, code: pause.code },
     isBackingOff: row.status === "backing-off",
     isLostInPause: isLostInPause(row),
-    isUndoing: openSteps(row).some(isUndoName),
+    isUndoing: isUndoing(row),
     mayCrash:
       newestFailure(row)?.code === "connection-lost" &&
       Math.max(row.retryCount, row.failuresSinceCommand) >= CRASHES_MIN,

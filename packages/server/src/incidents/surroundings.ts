@@ -7,10 +7,17 @@ import { openAction } from "./actions.ts";
 import { pageOf, short, type Finding } from "./finding.ts";
 import type { Survey } from "./survey.ts";
 import type { Usual } from "./usual.ts";
+import { webhookDetails } from "./webhook-findings.ts";
 
 /** The problem codes that are skipped here, because `unserved-calls.ts` reports them together with the affected calls. */
 const OF_CALLS = new Set(["deployment-unavailable", "version-unserved"]);
-const NOTICED_BY_CALLERS = new Set(["degraded", "failed", "outbox-unreachable", "subscription-failing"]);
+const NOTICED_BY_CALLERS = new Set([
+  "degraded",
+  "failed",
+  "outbox-unreachable",
+  "subscription-failing",
+  "subscription-group-shared",
+]);
 /** Callers do not notice this problem, but a crash of the leader would lose acknowledged work. */
 const RISKS_DATA = "shared-log-incomplete";
 /** Display names for the problem codes that are unclear in a title. */
@@ -20,6 +27,7 @@ const PROBLEM_NAMES: Readonly<Record<string, string>> = {
   "server-unfit": "unhealthy cluster member",
   "subscription-commit-fails": "Kafka offset commits failing",
   "subscription-failing": "Kafka subscription failing",
+  "subscription-group-shared": "Kafka records delivered twice",
   "subscription-records-failed": "Kafka records not delivered",
   "subscription-throttled": "Kafka subscription throttled",
   "waiting-callers-nearly-used": "too many waiting callers",
@@ -55,6 +63,7 @@ export function findProblems({ now }: Survey, problems: readonly Problem[]): Fin
       cause: short(problem.message),
       ...(problem.receiver === undefined ? {} : { receiver: problem.receiver }),
       ...HEALTH,
+      ...webhookDetails(problem),
     }));
 }
 
@@ -83,7 +92,7 @@ export async function findFillingDisk({ now, known }: Survey, usual: Usual): Pro
       severity: leftMs < DAY ? "page" : "ticket",
       since: now,
       title: `The disk will be full in about ${formatDuration(leftMs, 1)}`,
-      outlook: `At the current rate, the server will start rejecting new calls at ${sentenceTime(emptyAt)}. Free some space, or shorten retention.journal`,
+      outlook: `At the current rate, the server will start rejecting new calls at ${sentenceTime(emptyAt)}. Free some space, or lower retention.diskBudgetBytes. The health report shows which data uses the space`,
       ...HEALTH,
     },
   ];

@@ -29,8 +29,9 @@ import {
   missingKeyHeader,
   refuseCallOptions,
   VERIFIED,
-  verifyDelivery,
   withDeliveryKeys,
+  withoutSecrets,
+  withRestartHint,
   type Delivery,
 } from "./deliveries.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
@@ -48,6 +49,7 @@ import { checkRule, outputTypeOf, type OutputType } from "./restate-rules.ts";
 import { flowOfRequest } from "./scopes.ts";
 import type { StreamReaders } from "./stream-readers.ts";
 import type { WaitingRequests } from "./waiting.ts";
+import { admitDelivery, recordAcceptance, recordRejection } from "./webhook-admission.ts";
 
 export type IngressContext = {
   readonly engine: EngineAccess;
@@ -90,6 +92,7 @@ export function handleCall(
   if (!isDelivery && forwardCall({ context, req, res }, address, { idempotencyKey })) return;
   if (mode === "call") context.waiting.requirePlace();
   const refuse = (error: unknown): void => {
+    if (isDelivery) recordRejection(engine, address, error);
     sendError(res, error, "ingress", context.onDefect);
   };
   const limit = { bytesMax: settings.bodyBytesMax, name: "ingress.bodyBytesMax", budget: settings.budget };
@@ -105,24 +108,22 @@ export function handleCall(
     const caller = delivery === undefined ? context : { ...context, principal: undefined };
     const target = delivery === undefined ? address : { ...address, key: delivery.key };
     if (delivery !== undefined && forwardCall({ context, req, res, body }, target, { ...request, delivery }))
-      return;
+      return recordAcceptance(engine, address);
     return andThen(prepareCall(caller, req, target, request), (prepared) => {
+      if (isDelivery) recordAcceptance(engine, address);
       const keyed = delivery === undefined ? valid : withDeliveryKeys(valid, delivery);
       const record = invokeRecord(engine, keyed, body, prepared, {
         principal: caller.principal,
         forwarded: req.forwarded,
       });
-      propose(context, res, address, isDelivery ? joinRedelivery(engine.tables, record) : record, repetition);
+      propose(context, res, address, isDelivery ? joinRedelivery(engine, record) : record, repetition);
       // The record contains a copy.
       releaseBody(req, body);
     });
   };
   const accept = (body: Uint8Array): void =>
     catchErrors(
-      () =>
-        isDelivery
-          ? verifyDelivery(engine, address, req, body).then((delivery) => start(body, delivery))
-          : start(body),
+      () => (isDelivery ? admitDelivery(context, { req, res, address, body }, start) : start(body)),
       (error) => {
         engine.meters.rejected.note(error, { body, contentType: req.headers["content-type"] });
         refuse(error);
@@ -157,10 +158,15 @@ function propose(
 ): void {
   if (repetition !== undefined && respondToRepeated(context, repetition, res, address, record)) return;
   refuseIfPaused(context.engine.tables, record);
-  const { row, handler, mode } = address;
-  if (mode === "send") return send(context, res, record);
+  const { handler, mode } = address;
+  if (mode === "send") return send(context, res, record, handler.verifies === true);
   const isRepeated = repetition !== undefined || handler.verifies === true;
-  call(context, res, record, { ...outputTypeOf(row, handler.name), isRepeated });
+  call(context, res, record, { ...outputOf(address), isRepeated });
+}
+
+function outputOf({ row, handler }: CallAddress): OutputType {
+  const output = outputTypeOf(row, handler.name);
+  return handler.responseType === undefined ? output : { ...output, textType: handler.responseType };
 }
 
 type CallRequest = {
@@ -181,17 +187,18 @@ export function prepareCall(
 ): MaybePromise<PreparedInput> {
   const what = { service, handler: handler.name };
   const contentType = req.headers["content-type"];
-  const headers = storedHeaders(req.headers);
+  const selected = storedHeaders(req.headers);
+  const headers =
+    isVerified === true ? withoutSecrets(engine.tables, { service, handler }, selected) : selected;
   if (row.usesRestateSdk) {
     checkRule(body, contentType, { what, rule: handler.inputRule });
     headers.unshift([IngressHeader.ingressPath, splitTarget(req.url ?? "").url]);
   }
   if (principal !== undefined) headers.push([PRINCIPAL_HEADER, principal]);
   if (isVerified === true) headers.push(VERIFIED);
-  const check =
-    row.usesRestateSdk || isRaw
-      ? undefined
-      : { what, certain: handler.certain?.input, contentType, depthMax };
+  // The handler applies its schema to a verified delivery, so that a mismatch leaves a failed invocation to restart.
+  const certain = isVerified === true ? undefined : handler.certain?.input;
+  const check = row.usesRestateSdk || isRaw ? undefined : { what, certain, contentType, depthMax };
   const cost = costOfCheck(body, check);
   // The stored value of a raw body differs from the body, so its hashes must come from the digest.
   const digest =
@@ -245,7 +252,7 @@ function call(
   context.engine.submit(record, told, "deferrable");
 }
 
-function send(context: IngressContext, res: HttpResponse, record: InvokeRecord): void {
+function send(context: IngressContext, res: HttpResponse, record: InvokeRecord, isDelivery: boolean): void {
   const { id } = record;
   context.engine.submit(record, (outcome) => {
     if (!outcome.ok) {
@@ -253,7 +260,8 @@ function send(context: IngressContext, res: HttpResponse, record: InvokeRecord):
       return;
     }
     const response = sendResponse(context.engine, record, outcome.detail);
-    sendJson(res, 202, response, [IngressHeader.invocationId, response.invocationId]);
+    const body = isDelivery ? withRestartHint(context.engine.tables, response) : response;
+    sendJson(res, 202, body, [IngressHeader.invocationId, response.invocationId]);
   });
 }
 
@@ -285,7 +293,7 @@ function join(
 ): void {
   const { engine } = context;
   const fail = (error: HoldfastError): void => sendError(res, error, "ingress", context.onDefect);
-  const output = outputTypeOf(address.row, address.handler.name);
+  const output = outputOf(address);
   if (address.mode === "send") {
     const response = sendResponse(engine, record, { id, existed: true });
     engine.whenDurable(() => sendJson(res, 202, response, [IngressHeader.invocationId, id]), fail);

@@ -1,26 +1,35 @@
 /**
  * Admits deliveries, which are requests to handlers that have a verifier. Verification precedes the record. A forged request
- * therefore never reaches the log or a key, and an accepted delivery is never verified again.
+ * therefore never holds a key, and an invocation is never verified again. Only `webhook-queue.ts` stores unverified requests.
  */
 
 import { createHash } from "node:crypto";
+import type { IncomingHttpHeaders } from "node:http";
 
-import { hashBytes, runOf, type Tables } from "@holdfast/engine";
+import { hashBytes, hasReleasedKey, restartOf, runOf, type Tables } from "@holdfast/engine";
 import {
   HoldfastError,
   IngressHeader,
   isDeliveryId,
+  SECOND,
   VERIFIED_HEADER,
   type HandlerManifest,
   type Header,
+  type SendResponse,
 } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
 import type { HttpRequest } from "../http/exchange.ts";
 import { readPath } from "../http/request-path.ts";
-import { headerFilter, type HeaderFilter } from "../http/stored-headers.ts";
+import { isReservedHeader } from "../http/stored-headers.ts";
+import {
+  VERIFICATION_TIMEOUT_MS,
+  type UnverifiedRequest,
+  type VerificationLimits,
+} from "../invoker/verifications.ts";
 import { isPublic, type CallAddress } from "./addressing.ts";
 import type { InvokeRecord, ValidCall } from "./invoke-record.ts";
+import { underAcceptedName } from "./renamed-deliveries.ts";
 
 /** The keys under which a genuine delivery is recorded. */
 export type Delivery = { readonly key: string; readonly idempotencyKey: string | undefined };
@@ -29,8 +38,36 @@ const ID_LENGTH_MAX = 256;
 
 export const VERIFIED: Header = [VERIFIED_HEADER, "true"];
 
-/** Selects all headers except credentials and the headers that are reserved for the server. */
-export const deliveryHeaders: HeaderFilter = headerFilter(["*"]);
+/** The time that remains for a verifier whose replica appears at the end of the wait. */
+const VERIFIER_MS_MIN = 2 * SECOND;
+
+export function verificationLimits(waitMs: number): VerificationLimits {
+  return { waitMs, timeoutMs: Math.max(VERIFICATION_TIMEOUT_MS, waitMs + VERIFIER_MS_MIN) };
+}
+
+/** Selects all headers except those that are reserved for the server. */
+export function verifierHeaders(headers: IncomingHttpHeaders): Header[] {
+  return Object.entries(headers).flatMap(([name, value]): Header[] =>
+    value === undefined || isReservedHeader(name) ? [] : [[name, [value].flat().join(", ")]],
+  );
+}
+
+/**
+ * Removes the headers that a verifier has declared as secret. `handler` is the manifest at the request's arrival. A release
+ * may have replaced it while the request was waiting, so both declarations apply.
+ */
+export function withoutSecrets(
+  tables: Tables,
+  {
+    service,
+    handler,
+  }: { readonly service: string; readonly handler: Pick<HandlerManifest, "name" | "secretHeaders"> },
+  headers: readonly Header[],
+): Header[] {
+  const current = tables.service(service)?.handlers.get(handler.name);
+  const secret = new Set([...(handler.secretHeaders ?? []), ...(current?.secretHeaders ?? [])]);
+  return headers.filter(([name]) => !secret.has(name));
+}
 
 /**
  * Returns the address if the request needs no token, because it is a POST to a public handler that has a verifier. Never
@@ -40,7 +77,7 @@ export function exemptAddress(
   tables: Tables,
   req: HttpRequest,
 ): (CallAddress & { query: string }) | undefined {
-  if (req.method !== "POST" || /^bearer /i.test(req.headers.authorization ?? "")) return undefined;
+  if (req.method !== "POST") return undefined;
   let path: ReturnType<typeof readPath>;
   try {
     path = readPath(req.url ?? "/");
@@ -53,6 +90,9 @@ export function exemptAddress(
   const key = row.manifest.kind === "service" ? "" : (rest.shift() ?? "");
   const handler = row.handlers.get(rest.shift() ?? "");
   if (handler?.verifies !== true || !isPublic(row, handler)) return undefined;
+  // A bearer token is an ingress token, unless the verifier expects the provider's token in that header.
+  const hasBearer = /^bearer /i.test(req.headers.authorization ?? "");
+  if (hasBearer && handler.secretHeaders?.includes("authorization") !== true) return undefined;
   if (rest.length > 0 && (rest.length > 1 || rest[0] !== "send")) return undefined;
   return { service, row, handler, key, mode: rest.length > 0 ? "send" : "call", query: path.query };
 }
@@ -76,25 +116,27 @@ export function refuseUnsigned({ verifies }: HandlerManifest): void {
   throw new HoldfastError("request-invalid", { reason }, { hint });
 }
 
+/** `requestId` is set if another server forwarded the request, which may therefore arrive again. */
+export type DeliveryRequest = UnverifiedRequest & { readonly requestId?: string | undefined };
+
 /** Runs the handler's verifier. Rejects with `signature-invalid` if the request is not genuine. */
 export async function verifyDelivery(
   engine: EngineAccess,
-  { service, handler, key }: Pick<CallAddress, "service" | "handler" | "key">,
-  { headers, forwarded }: Pick<HttpRequest, "headers" | "forwarded">,
-  body: Uint8Array,
+  handler: HandlerManifest,
+  request: DeliveryRequest,
+  limits: VerificationLimits,
 ): Promise<Delivery> {
-  if (forwarded?.delivery !== undefined) return forwarded.delivery;
-  const request = { service, handler: handler.name, key, headers: deliveryHeaders(headers), body };
-  const verification = await engine.verifications.run(request);
+  const { service, key, headers, requestId } = request;
+  const verification = await engine.verifications.run(request, limits);
   if (!verification.ok) throw new HoldfastError("signature-invalid", { reason: verification.reason });
   const name = handler.idempotencyHeader;
-  const sent = name === undefined ? verification.id : headers[name];
+  const sent = name === undefined ? verification.id : new Map(headers).get(name);
   const id = isDeliveryId(sent) ? shortened(sent) : undefined;
   if (name !== undefined && id === undefined) throw missingKeyHeader(name);
   if (handler.kind !== "run") return { key, idempotencyKey: id };
   // A provider posts to a fixed URL, so each delivery needs its own workflow key, even if it has no ID. The encoded key
   // contains no colon, so a delivery to one URL cannot take the workflow key of a delivery to another.
-  const address = { service, handler: handler.name, key, isRun: false, request: forwarded?.requestId };
+  const address = { service, handler: handler.name, key, isRun: false, request: requestId };
   const runKey = `${encodeURIComponent(key)}:${id ?? engine.invocationIdFor(address)}`;
   return { key: runKey, idempotencyKey: undefined };
 }
@@ -117,10 +159,30 @@ export function missingKeyHeader(name: string): HoldfastError {
  * Makes the record of a redelivery join the first delivery instead of conflicting with it. The body of a redelivery can
  * differ, as Stripe's `pending_webhooks` does, so the input hash covers only the ID.
  */
-export function joinRedelivery(tables: Tables, record: InvokeRecord): InvokeRecord {
+export function joinRedelivery(engine: EngineAccess, record: InvokeRecord): InvokeRecord {
+  const { tables } = engine;
   const { target, idempotencyKey } = record;
-  if (target.kind === "run") return { ...record, id: runOf(tables, target)?.id ?? record.id };
+  if (target.kind === "run") {
+    const run = runOf(tables, target);
+    // A run that replaces a failed one needs its own ID, because the keys of its steps are derived from the ID.
+    return run === undefined || hasReleasedKey(tables, run) ? record : { ...record, id: run.id };
+  }
   return idempotencyKey === undefined
     ? record
-    : { ...record, inputHash: hashBytes(Buffer.from(idempotencyKey)) };
+    : underAcceptedName(engine, { ...record, inputHash: hashBytes(Buffer.from(idempotencyKey)) });
+}
+
+/**
+ * Explains why the redelivery of a failed delivery runs nothing. Providers show the response to the person who asked for the
+ * redelivery. Running it again would repeat the steps that succeeded.
+ */
+export function withRestartHint(
+  tables: Tables,
+  response: SendResponse,
+): SendResponse & { readonly hint?: string } {
+  const { status, invocationId } = response;
+  const row = status === "PreviouslyAccepted" ? tables.invocations.get(invocationId) : undefined;
+  if (row?.result?.kind !== "failure" || restartOf(row) !== undefined) return response;
+  const hint = `This delivery failed earlier, and a redelivery does not run it again. Run: holdfast invocations restart ${invocationId}`;
+  return { ...response, hint };
 }

@@ -3,6 +3,7 @@ import type { ReceiveBudget } from "../http/receive-budget.ts";
 import type { Admission } from "./admission.ts";
 import type { Authenticate } from "./auth/authenticator.ts";
 import type { StreamReaders } from "./stream-readers.ts";
+import type { WebhookQueue } from "./webhook-queue.ts";
 
 /** Settings of the ingress. */
 export type IngressSettings = {
@@ -15,6 +16,10 @@ export type IngressSettings = {
   readonly jsonDepthMax: number;
   /** The maximum number of calls and attaches that can wait for a result concurrently. */
   readonly waitingCallsMax: number;
+  /** How long a webhook delivery waits for a replica that can verify it. Default: `VERIFICATION_WAIT_MS`. */
+  readonly verificationWaitMs?: number;
+  /** Without it, no webhook delivery is queued. */
+  readonly webhookQueue?: WebhookQueue;
   /** The patterns of the headers that are stored with a call. See `headerFilter`. */
   readonly storedHeaders: readonly string[];
   /** The origins that may make cross-origin calls. An empty list allows none. */

@@ -13,7 +13,6 @@ import { TIME_MAX } from "../base/clock.ts";
 import type { PreparedInput } from "../bodies/call-input.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { requireKey } from "./addressing.ts";
-import type { IngressSettings } from "./ingress-settings.ts";
 import { requireFlow } from "./scopes.ts";
 
 export type InvokeRecord = Extract<RecordBody, { readonly kind: "invoke" }>;
@@ -40,7 +39,7 @@ export type ValidCall = {
   readonly queueing: Queueing | undefined;
 };
 
-type KeyLimits = Pick<IngressSettings, "keyBytesMax" | "idempotencyKeyBytesMax">;
+type KeyLimits = { readonly keyBytesMax: number; readonly idempotencyKeyBytesMax: number };
 
 /** Throws if no engine can run the call as the caller intends. */
 export function validateCall(call: ParsedCall, now: number): ValidCall {

@@ -18,6 +18,7 @@ import { sendError, sendProblem, type RawHeaders } from "../http/response.ts";
 import type { OutputType } from "./restate-rules.ts";
 
 const DATA_NAME = `${INTERNAL_PREFIX}data`;
+const QUOTE = 0x22;
 
 type ResultContext = { readonly engine: EngineAccess; readonly onDefect: (error: unknown) => void };
 
@@ -44,10 +45,21 @@ export function sendResult(
     res.end();
     return;
   }
-  pushType(headers, output);
-  headers.push("content-length", String(body.length));
+  const text = output.textType === undefined ? undefined : textOf(body);
+  pushType(headers, text === undefined ? output : { ...output, contentType: output.textType });
+  headers.push("content-length", String((text ?? body).length));
   res.writeHead(200, headers);
-  res.end(body);
+  res.end(text ?? body);
+}
+
+/** Returns the UTF-8 bytes of a value that is a JSON string, and undefined for any other value. */
+function textOf(value: Uint8Array): Uint8Array | undefined {
+  if (value[0] !== QUOTE) return undefined;
+  try {
+    return Buffer.from(JSON.parse(new TextDecoder().decode(value)) as string);
+  } catch {
+    return undefined; // A custom codec has written the value.
+  }
 }
 
 function pushType(headers: RawHeaders, { contentType }: OutputType): void {

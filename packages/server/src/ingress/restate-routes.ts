@@ -3,7 +3,7 @@
 import { HoldfastError, IngressHeader, type IngressHealth, type LookupResponse } from "@holdfast/protocol";
 
 import { andThen, catchErrors, type MaybePromise } from "../bodies/body-processor.ts";
-import { parseInspected } from "../bodies/json-inspection.ts";
+import { parseInspected, REQUEST_VALUES_MAX } from "../bodies/json-inspection.ts";
 import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
 import { readBody } from "../http/request-body.ts";
 import { pathNotFound } from "../http/request-path.ts";
@@ -243,8 +243,12 @@ function handleHealth(context: IngressContext, res: HttpResponse): void {
 function withJson(exchange: Exchange, then: (value: unknown, body: Uint8Array) => void): void {
   const contentType = exchange.req.headers["content-type"] ?? "application/json";
   withBody(exchange, (body) =>
-    andThen(exchange.context.engine.bodies.runOrReject("inspectJson", body, contentType), (inspection) =>
-      then(parseInspected(body, inspection), body),
+    andThen(
+      exchange.context.engine.bodies.runOrReject("inspectJson", body, {
+        contentType,
+        valuesMax: REQUEST_VALUES_MAX,
+      }),
+      (inspection) => then(parseInspected(body, inspection), body),
     ),
   );
 }

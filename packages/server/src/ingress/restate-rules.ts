@@ -10,6 +10,8 @@ export type OutputType = {
   readonly contentType: string | undefined;
   /** If true, the content type is sent even with an empty body. */
   readonly isToldWhenEmpty: boolean;
+  /** If set, a string is sent as text with this content type, instead of as JSON. */
+  readonly textType?: string | undefined;
 };
 
 const OURS: OutputType = { contentType: "application/json", isToldWhenEmpty: false };

@@ -1,7 +1,7 @@
 /** Classifies attempts that ended without a final message from their handler. */
 import { DEPLOYMENT_BUSY, DEPLOYMENT_UNAVAILABLE, SESSION_CLOSED, type Invocation } from "@holdfast/engine";
 
-import type { SessionListener, Wire } from "./wire.ts";
+import type { LossCode, NextTry, SessionListener, Wire } from "./wire.ts";
 
 export type Loss = {
   readonly code: string;
@@ -17,12 +17,17 @@ export const LOSSES_PER_TICK = 100;
 /** The delay between two such ticks. Without it, checkpoints fall behind, which delays all new calls. */
 export const LOSSES_PAUSE_MS = 10;
 
+/** Returns true if another attempt with the same input would be lost in the same way. */
+export function isPermanentLoss(code: LossCode, next: NextTry | undefined): boolean {
+  return next === undefined && code !== "connection-lost";
+}
+
 export function sessionLoss(
   wasWaiting: boolean,
   wire: Wire,
   [code, message, reached, next]: Parameters<SessionListener["onLost"]>,
 ): Loss {
-  const isHopeless = next === undefined && code !== "connection-lost";
+  const isHopeless = isPermanentLoss(code, next);
   const unreached = wire.isReachable ? DEPLOYMENT_BUSY : DEPLOYMENT_UNAVAILABLE;
   const rejection = next?.mayHaveStarted === true ? SESSION_CLOSED : unreached;
   return {

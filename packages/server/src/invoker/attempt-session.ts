@@ -88,6 +88,8 @@ export class AttemptSession {
   handsOver = false;
   /** True if the attempt's Start message marked it as metered. */
   isMetered = false;
+  /** See `StartMessage.isStrict`. */
+  isStrict = false;
   /** The span of this attempt, if tracing is enabled. */
   span: AttemptSpan | undefined;
   readonly #timeouts: AttemptTimeouts;

@@ -1,5 +1,5 @@
 import type { Tables } from "@holdfast/engine";
-import { MessageType, type SdkMessage } from "@holdfast/protocol";
+import { BATCH_SIZE_MAX, MessageType, type SdkMessage } from "@holdfast/protocol";
 
 import type { InvocationIds } from "../partition/invocation-ids.ts";
 import { recipientsOf } from "../partition/recipients.ts";
@@ -11,6 +11,7 @@ import { recipientsOf } from "../partition/recipients.ts";
 export function childIdOf(
   message: SdkMessage,
   { ids, tables }: { readonly ids: InvocationIds; readonly tables: Tables },
+  sender: string,
 ): string | undefined {
   switch (message.type) {
     case MessageType.Call:
@@ -35,6 +36,12 @@ export function childIdOf(
           (address) => ids.forInvocation(address, tables),
         ),
       );
+    case MessageType.Error: {
+      const target = message.invalidEvents && tables.invocations.get(sender)?.target;
+      if (target === undefined) return undefined;
+      const events = message.invalidEvents?.slice(0, BATCH_SIZE_MAX);
+      return JSON.stringify(events?.map(() => ids.forInvocation({ ...target, isRun: false }, tables)));
+    }
     default:
       return undefined;
   }

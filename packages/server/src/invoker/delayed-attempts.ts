@@ -19,8 +19,11 @@ export class DelayedAttempts {
     this.#attempts.set(effect.id, { effect, missed: [] });
   }
 
-  remove(id: string, attempt: number): void {
-    if (this.#attempts.get(id)?.effect.attempt === attempt) this.#attempts.delete(id);
+  remove(id: string, attempt: number): DelayedAttempt | undefined {
+    const delayed = this.#attempts.get(id);
+    if (delayed?.effect.attempt !== attempt) return undefined;
+    this.#attempts.delete(id);
+    return delayed;
   }
 
   /**

@@ -5,13 +5,14 @@ import {
   decodeMessage,
   encodeMessage,
   MessageType,
+  STRICT_UNSUPPORTED,
   type EngineMessage,
   type HandlerEndpoint,
   type SdkMessage,
   type StartMessage,
 } from "@holdfast/protocol";
 
-import type { Session, SessionListener, Wire } from "./wire.ts";
+import { unsendableSession, type Session, type SessionListener, type Wire } from "./wire.ts";
 
 export class InProcessWire implements Wire {
   readonly #endpoint: HandlerEndpoint;
@@ -28,6 +29,9 @@ export class InProcessWire implements Wire {
   send(): void {}
 
   open(start: StartMessage, journal: readonly JournalEntry[], listener: SessionListener): Session {
+    // The services may come from an older copy of the package.
+    if (start.isStrict === true && this.#endpoint.manifest.takesFailures !== true)
+      return unsendableSession(listener, "protocol-violation", STRICT_UNSUPPORTED.message);
     let isOver = false;
     const sdk = this.#endpoint.open(start, {
       receive: (message) => {

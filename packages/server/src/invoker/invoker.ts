@@ -11,6 +11,7 @@ import {
   isAnyWaitingForSlot,
   isCancel,
   isMetered,
+  isUndoing,
   openSteps,
   usesRestateSdk,
   waitingForCapacity,
@@ -25,7 +26,6 @@ import {
   ABORT_TIMEOUT,
   BusyMap,
   HANDED_OVER,
-  isUndoName,
   KILLED,
   MessageType,
   type AwaitingSet,
@@ -64,7 +64,7 @@ import { RestingKeys } from "./resting-keys.ts";
 import { SessionOpener } from "./session-opener.ts";
 import { silentIds } from "./silent-attempts.ts";
 import { TickQueue } from "./tick-queue.ts";
-import { waitIfUnfit, type HadOtherCode } from "./unfit-code.ts";
+import { replaceVerdict, waitIfUnfit, type HadOtherCode } from "./unfit-code.ts";
 import type { NoWire, Session, SessionListener, Wire } from "./wire.ts";
 
 /** The number of messages after which a tick proposes no further record. */
@@ -252,7 +252,7 @@ export class Invoker implements AttemptEffects {
     else if (this.#attempts.get(effect.id)?.rowIn(tables) !== undefined)
       session?.deliver(withListItems(tables, effect.entry, true));
     // A cancel does not interrupt an undo that is running after a failure.
-    if (isCancel(effect.entry) && !this.#openSteps(effect.id).some(isUndoName)) session?.interrupt?.();
+    if (isCancel(effect.entry) && !this.#isUndoing(effect.id)) session?.interrupt?.();
   }
 
   #session(id: string, attempt: number): Session | undefined {
@@ -349,11 +349,12 @@ export class Invoker implements AttemptEffects {
     }
     const { clock, tables } = this.#options;
     attempt.meter.received(message);
+    const bounded = boundFailure(message, body);
     const sent = waitIfUnfit(
       tables,
       this.#options.hadOtherCode,
       attempt.id,
-      inEngineTime(boundFailure(message, body), clock),
+      inEngineTime(attempt.isStrict ? replaceVerdict(bounded) : bounded, clock),
     );
     if (attempt.add(sent, bytes, clock.elapsed())) this.#markDirty(attempt);
     if (!attempt.isOver) return;
@@ -422,7 +423,7 @@ export class Invoker implements AttemptEffects {
   }
 
   #submitMessages(attempt: AttemptSession): number {
-    const taken = attempt.take((message) => childIdOf(message, this.#options));
+    const taken = attempt.take((message) => childIdOf(message, this.#options, attempt.id));
     if (taken === undefined) return 0;
     const called = attempt.span?.calls(taken.record.childIds);
     // Waiting for durability keeps the records in separate batches, so their effects are spread over ticks too.
@@ -542,13 +543,14 @@ export class Invoker implements AttemptEffects {
 
   #abortOverdue(attempt: AttemptSession): void {
     this.#abort(attempt.id, attempt.attempt, ABORT_TIMEOUT);
-    const [step] = this.#openSteps(attempt.id);
+    const row = this.#options.tables.invocations.get(attempt.id);
+    const [step] = row === undefined ? [] : openSteps(row);
     this.#loseAfterMessages(attempt, timeoutLoss(step, attempt.timeouts.abortTimeoutMs));
   }
 
-  #openSteps(id: string): readonly string[] {
+  #isUndoing(id: string): boolean {
     const row = this.#options.tables.invocations.get(id);
-    return row === undefined ? [] : openSteps(row);
+    return row !== undefined && isUndoing(row);
   }
 
   /**

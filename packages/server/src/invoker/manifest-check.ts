@@ -5,8 +5,10 @@ import {
   DURATIONS,
   EVENT_NAME,
   FLAG_OPTIONS,
+  FORMER_NAMES_MAX,
   HANDLER_NAME,
   HEADER_NAME,
+  isResponseType,
   HoldfastError,
   isReleaseName,
   RELEASE_NAME_RULE,
@@ -144,6 +146,7 @@ function handlerProblem(service: string, kind: ServiceKind, handler: unknown): s
     tagsProblem(owner, handler["tags"]) ??
     webhookProblem(owner, handler) ??
     subscriptionProblem(owner, handler) ??
+    formerNamesProblem(owner, handler) ??
     timeoutProblem(owner, handler) ??
     onFailureProblem(owner, handler) ??
     optionsProblem(owner, handler) ??
@@ -152,10 +155,17 @@ function handlerProblem(service: string, kind: ServiceKind, handler: unknown): s
 }
 
 function webhookProblem(owner: string, handler: Json): string | undefined {
-  const flag = ["isRaw", "verifies"].find((name) => handler[name] !== undefined && handler[name] !== true);
+  const flag = ["isRaw", "verifies", "queuesUnverified"].find(
+    (name) => handler[name] !== undefined && handler[name] !== true,
+  );
   if (flag !== undefined) return `${flag} of ${owner} must be true or absent`;
-  const { idempotencyHeader: header } = handler;
-  if (header === undefined || (typeof header === "string" && HEADER_NAME.test(header))) return undefined;
+  const { idempotencyHeader: header, secretHeaders = [], responseType } = handler;
+  if (responseType !== undefined && !isResponseType(responseType))
+    return `responseType of ${owner} must be a content type`;
+  const isHeaderName = (name: unknown): boolean => typeof name === "string" && HEADER_NAME.test(name);
+  if (!Array.isArray(secretHeaders) || !secretHeaders.every(isHeaderName))
+    return `secretHeaders of ${owner} must be a list of lowercase header names`;
+  if (header === undefined || isHeaderName(header)) return undefined;
   return `idempotencyHeader of ${owner} must be a lowercase header name`;
 }
 
@@ -175,6 +185,16 @@ function subscriptionProblem(
   if (kind !== "run" && isCount(size, 1, BATCH_SIZE_MAX) && isCount(withinMs, 0, Number.MAX_SAFE_INTEGER))
     return undefined;
   return `${owner} has the invalid batch ${shown(batch)}`;
+}
+
+function formerNamesProblem(owner: string, { renamedFrom = [] }: Json): string | undefined {
+  const isName = (name: unknown): boolean => {
+    const [service = "", handler = "", ...rest] = typeof name === "string" ? name.split("/") : [];
+    return SERVICE_NAME.test(service) && HANDLER_NAME.test(handler) && rest.length === 0;
+  };
+  if (Array.isArray(renamedFrom) && renamedFrom.length <= FORMER_NAMES_MAX && renamedFrom.every(isName))
+    return undefined;
+  return `"renamedFrom" of ${owner} must be a list of at most ${FORMER_NAMES_MAX} names such as "service/handler"`;
 }
 
 function timeoutProblem(owner: string, { timeoutMs = 1 }: Json): string | undefined {

@@ -8,7 +8,7 @@ import {
   encodeMessage,
   FrameDecoder,
   FRAMES_MEDIA_TYPE,
-  isUndoName,
+  isUndoStep,
   MessageType,
   type Frame,
   type SdkMessage,
@@ -199,7 +199,7 @@ export class RequestSession implements Session, ExchangeListener {
     const bytes = MESSAGE_BYTES + body.length;
     this.#unconsumed += bytes;
     if (message.type === MessageType.StepOutput) this.#writingSteps.add(message.completionId);
-    if (message.type === MessageType.Run) this.#hasBegunUndo ||= isUndoName(message.name ?? "");
+    if (message.type === MessageType.Run) this.#hasBegunUndo ||= isUndoStep(message);
     if (endsAttempt(message)) {
       this.#isOver = true;
       if (this.#isPaused) this.#exchange.resume();

@@ -10,13 +10,14 @@ import {
   type StartAttemptEffect,
   type Tables,
 } from "@holdfast/engine";
-import { losesStrictness, MessageType } from "@holdfast/protocol";
+import { isStrictJournal, MessageType } from "@holdfast/protocol";
 
 import type { EngineClock } from "../partition/engine-clock.ts";
 import { AttemptTraces } from "../tracing/attempt-traces.ts";
 import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
 import { TraceContexts } from "../tracing/trace-contexts.ts";
 import type { AttemptSession } from "./attempt-session.ts";
+import { CodeReplacements } from "./code-replacements.ts";
 import { JOURNAL_SLICE_COST, journalCost, LoadingSession } from "./loading-session.ts";
 import { TickQueue } from "./tick-queue.ts";
 import {
@@ -44,12 +45,14 @@ export class SessionOpener {
   readonly #loading: TickQueue<readonly [AttemptSession, LoadingSession]>;
   readonly #traces: TraceContexts;
   readonly #attemptTraces: AttemptTraces;
+  readonly #replacements: CodeReplacements;
 
   constructor(options: SessionOpenerOptions) {
     this.#options = options;
     const journalBudget = JOURNAL_SLICES_PER_TICK * JOURNAL_SLICE_COST;
     this.#loading = new TickQueue(journalBudget, (item) => this.#loadSlice(...item), options.requestTurn);
     this.#attemptTraces = new AttemptTraces(options.tables);
+    this.#replacements = new CodeReplacements(options.tables, options.clock);
     this.#traces = new TraceContexts(options.tables);
   }
 
@@ -67,13 +70,11 @@ export class SessionOpener {
     }
     const open = (journal: readonly JournalEntry[], sent = journal): Session => {
       const manifest = tables.deployments.get(start.deployment)?.manifest;
-      if (manifest !== undefined && losesStrictness(manifest, () => journal)) {
-        const reason = `${start.deployment} was registered with an SDK that does not support strict cancellation. If you have upgraded its SDK since then, register it again. Then resume the invocation on a deployment with a current SDK`;
-        return unsendableSession(listener, "protocol-violation", reason);
-      }
+      if (isStrictJournal(journal)) attempt.isStrict = start.isStrict = true;
       const input = journal[0];
       if (input !== undefined) tellOfSchemas(tables, start, input);
       if (attempt.attempt > 1 && manifest?.takesPassed === true) tellOfPassed(start, row, journal);
+      if (this.#replacements.mayBeReplaced(start, journal)) start.mayBeReplaced = true;
       const span = tracer?.attempt(row, input);
       attempt.span = span;
       if (manifest?.needsTrace === true) start.trace = this.#attemptTraces.of(row, input, span);

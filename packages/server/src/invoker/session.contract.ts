@@ -8,15 +8,14 @@ import { CancelledError, handler, object, service, type Context } from "@holdfas
 import { until } from "@holdfast/testkit";
 
 import { Gate } from "../embedded/testing/semantics-harness.ts";
+import { checkOutcomes } from "./step-outcomes.contract.ts";
 import {
   quickRetries,
   SessionWorld,
   settle,
+  type CheckSession,
   type ReachHandlers,
-  type WorldOptions,
 } from "./testing/session-harness.ts";
-
-type Open = (services: Parameters<ReachHandlers>[0], options?: WorldOptions) => Promise<SessionWorld>;
 
 /** `endsAtWaits` is true if each attempt is one request, so that every wait and every step ends the attempt. */
 export type WireTraits = { readonly endsAtWaits?: boolean };
@@ -36,14 +35,13 @@ export function sessionContract(name: string, reach: ReachHandlers, traits: Wire
     checkReplay(check, traits);
     checkAcknowledgement(check);
     checkSchemas(check, traits);
+    checkOutcomes(check);
     checkSuspension(check);
     checkCancellation(check);
     checkPressure(check, traits);
     checkLimits(check, traits);
   });
 }
-
-type CheckSession = (title: string, body: (open: Open) => Promise<void>) => void;
 
 function checkSchemas(check: CheckSession, { endsAtWaits = false }: WireTraits): void {
   check("an asynchronous schema runs once for each value", async (open) => {

@@ -10,6 +10,8 @@ import {
   encodeMessage,
   ErrorBehavior,
   MessageType,
+  STRICT_UNSUPPORTED,
+  VERDICT_CODE,
 } from "@holdfast/protocol";
 
 import type { Sent } from "./bounded-failure.ts";
@@ -28,6 +30,12 @@ export const LEGACY_INCOMPATIBLE_MESSAGE: RegExp =
  * matters only if a replay check is inconclusive.
  */
 const WAIT_MS = 3_600_000;
+
+/** Only an SDK without strict cancellation responds to an attempt with a verdict. */
+export function replaceVerdict(sent: Sent): Sent {
+  if (sent.message.type !== MessageType.Error || sent.message.code !== VERDICT_CODE) return sent;
+  return { message: STRICT_UNSUPPORTED, body: encodeMessage(STRICT_UNSUPPORTED) };
+}
 
 /**
  * Returns the message to record. An incompatibility error gets an explicit retry delay, so that it does not count against

@@ -6,7 +6,10 @@ import {
   endsAttempt,
   HoldfastError,
   MessageType,
+  isVerificationResponse,
   RECEIVED_AT_HEADER,
+  SECOND,
+  URL_HEADER,
   VERIFY_SUFFIX,
   verificationIn,
   type Header,
@@ -15,38 +18,65 @@ import {
 } from "@holdfast/protocol";
 
 import { systemClock } from "../base/clock.ts";
+import { WebhookRejections } from "../metrics/webhook-rejections.ts";
 import type { InvocationAddress } from "../partition/invocation-ids.ts";
+import { isPermanentLoss } from "./attempt-loss.ts";
 import type { NoWire, SessionListener, Wire } from "./wire.ts";
 
 export type UnverifiedRequest = {
   readonly service: string;
   readonly handler: string;
   readonly key: string;
+  /** The path and query. */
+  readonly url: string;
   readonly headers: readonly Header[];
   readonly body: Uint8Array;
+  /** The engine's time when the request arrived, in epoch milliseconds. */
+  readonly receivedAt: number;
 };
+
+/** Both durations are in ms of real time, because a verifier does not wait for the virtual clock of a test engine. */
+export type VerificationLimits = {
+  /** How long the server keeps looking for a replica. */
+  readonly waitMs: number;
+  /** The limit on the whole verification, including that wait. */
+  readonly timeoutMs: number;
+};
+
+/** The detail `failure` of the error `verification-unavailable`. */
+export type VerificationFailure = "unreachable" | "unprocessable" | "verifier-failed" | "timeout";
 
 type Host = {
   readonly tables: Tables;
-  now(): number;
   invocationIdFor(target: InvocationAddress): string;
 };
 
-type Occasion = { readonly invocationId: string; readonly deployment: string; readonly receivedAt: number };
+type Occasion = { readonly invocationId: string; readonly deployment: string };
 
-const TIMEOUT_MS = 10_000;
+/** GitHub waits ten seconds for a response. */
+export const VERIFICATION_WAIT_MS: number = 8 * SECOND;
+export const VERIFICATION_TIMEOUT_MS: number = 10 * SECOND;
+/** The delay between two attempts doubles within these bounds. */
+const [RETRY_MS_MIN, RETRY_MS_MAX] = [25, 400];
 /** Anyone can cause a verification, so these limits bound the memory and the sessions that forged requests can occupy. */
 const VERIFICATIONS_IN_FLIGHT_MAX = 1_000;
 const BYTES_IN_FLIGHT_MAX = 64 * 1024 * 1024;
 
 const NOT_TRACED = { version: 0, trace: () => ({}) };
-const UNREACHABLE = "the handler's deployment is unreachable or busy";
+const REASONS: Readonly<Record<VerificationFailure, string>> = {
+  unreachable: "the handler's deployment is unreachable or busy",
+  unprocessable: "the handler's endpoint cannot process the request, which may be too large",
+  "verifier-failed": "the handler's verifier failed",
+  timeout: "the handler's verifier did not respond in time",
+};
 
 export class Verifications {
+  readonly rejections: WebhookRejections = new WebhookRejections();
   readonly #host: Host;
   readonly #wireFor: (deployment: string) => Wire | NoWire;
   #count = 0;
   #bytes = 0;
+  #isClosed = false;
 
   constructor(host: Host, wireFor: (deployment: string) => Wire | NoWire) {
     this.#host = host;
@@ -57,51 +87,79 @@ export class Verifications {
    * Runs the handler's verifier in the newest deployment of its service. Records nothing. Rejects with `overloaded` or
    * `verification-unavailable`, whose messages are safe to send to an unauthenticated caller.
    */
-  async run(request: UnverifiedRequest): Promise<Verification> {
-    const host = this.#host;
-    const deployment = host.tables.service(request.service)?.deployment ?? "";
-    const wire = this.#wireFor(deployment);
-    if ("isGone" in wire) throw unavailable(UNREACHABLE);
+  async run(request: UnverifiedRequest, limits: VerificationLimits): Promise<Verification> {
     if (this.#count >= VERIFICATIONS_IN_FLIGHT_MAX || this.#bytes >= BYTES_IN_FLIGHT_MAX)
       throw new HoldfastError("overloaded", { reason: "too many requests are waiting for verification" });
-    const invocationId = host.invocationIdFor({ ...request, isRun: false });
-    const occasion = { invocationId, deployment, receivedAt: host.now() };
     const { length } = request.body;
     this.#count += 1;
     this.#bytes += length;
     try {
-      return await ask(wire, request, occasion);
+      return await this.#runWithRetries(request, limits);
     } finally {
       this.#count -= 1;
       this.#bytes -= length;
     }
   }
+
+  /** Ends the retries. The transports end the attempts that are in flight. */
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  async #runWithRetries(
+    request: UnverifiedRequest,
+    { waitMs, timeoutMs }: VerificationLimits,
+  ): Promise<Verification> {
+    const startedAt = systemClock.elapsed();
+    const left = (ms: number): number => startedAt + ms - systemClock.elapsed();
+    for (let delayMs = RETRY_MS_MIN; !this.#isClosed; delayMs = Math.min(2 * delayMs, RETRY_MS_MAX)) {
+      // Look up the deployment for each attempt, because a release may have replaced it.
+      const deployment = this.#host.tables.service(request.service)?.deployment ?? "";
+      const wire = this.#wireFor(deployment);
+      const invocationId = this.#host.invocationIdFor({ ...request, isRun: false });
+      const result =
+        "isGone" in wire
+          ? "unreachable"
+          : await ask(wire, request, { invocationId, deployment }, left(timeoutMs));
+      if (typeof result !== "string") return result;
+      if (result !== "unreachable" || left(waitMs) <= 0) throw unavailable(result);
+      await new Promise<void>((resolve) => void systemClock.after(Math.min(delayMs, left(waitMs)), resolve));
+    }
+    throw unavailable("unreachable");
+  }
 }
 
-function ask(wire: Wire, request: UnverifiedRequest, occasion: Occasion): Promise<Verification> {
-  const { receivedAt: at, deployment } = occasion;
-  const headers: Header[] = [...request.headers, [RECEIVED_AT_HEADER, String(at)]];
+function ask(
+  wire: Wire,
+  request: UnverifiedRequest,
+  occasion: Occasion,
+  timeoutMs: number,
+): Promise<Verification | VerificationFailure> {
+  const { receivedAt: at, url } = request;
+  const headers: Header[] = [...request.headers, [RECEIVED_AT_HEADER, String(at)], [URL_HEADER, url]];
   const body = encodeMessage({ type: MessageType.Input, headers, value: request.body });
-  const journal = [{ type: MessageType.Input, body, at, attempt: 0, deployment, cause: "" }];
-  return new Promise((resolve, reject) => {
+  const journal = [
+    { type: MessageType.Input, body, at, attempt: 0, deployment: occasion.deployment, cause: "" },
+  ];
+  return new Promise((resolve) => {
     const listener: SessionListener = {
       onMessage: (message) => {
         stopTimer();
         if (!endsAttempt(message)) session.abort("the response is not a verification");
-        const verification = verificationIn(message);
-        if (verification === undefined) reject(unavailable("the handler's verifier failed"));
-        else resolve(verification);
+        // Any other response comes from a replica that did not run the verifier, for example because it is shutting down.
+        resolve(
+          isVerificationResponse(message) ? (verificationIn(message) ?? "verifier-failed") : "unreachable",
+        );
       },
-      onLost: () => {
+      onLost: (code, _reason, _reached, next) => {
         stopTimer();
-        reject(unavailable(UNREACHABLE));
+        resolve(isPermanentLoss(code, next) ? "unprocessable" : "unreachable");
       },
     };
     const session = wire.open(startOf(request, occasion), journal, listener, NOT_TRACED);
-    // Use real time, because a verifier does not wait for the virtual clock of a test engine.
-    const stopTimer = systemClock.after(TIMEOUT_MS, () => {
+    const stopTimer = systemClock.after(timeoutMs, () => {
       session.abort("the verification timed out");
-      reject(unavailable(`the handler's verifier did not respond within ${TIMEOUT_MS / 1_000} s`));
+      resolve("timeout");
     });
   });
 }
@@ -130,6 +188,6 @@ function startOf(
   };
 }
 
-function unavailable(reason: string): HoldfastError {
-  return new HoldfastError("verification-unavailable", { reason });
+function unavailable(failure: VerificationFailure): HoldfastError {
+  return new HoldfastError("verification-unavailable", { reason: REASONS[failure], failure });
 }

@@ -8,24 +8,35 @@ import type { Tables } from "@holdfast/engine";
 import { progressOf, START } from "./stored.ts";
 import type { Commit } from "./topic-client.ts";
 
-/** `origin` is the offset at which the subscription started to read the partition, or -1 for the partition's start. */
-export type Mark = { readonly subscriptionId: string; readonly origin: bigint };
+export type Mark = {
+  readonly subscriptionId: string;
+  /** The offset at which the subscription started to read the partition, or -1 for the partition's start. */
+  readonly origin: bigint;
+  /** Distinguishes a restored copy of a subscription from the original. Earlier releases did not commit it. */
+  readonly readerId: string | undefined;
+};
 
 /** Returns the commits for the next offset of each partition. */
-export function marked(tables: Tables, id: string, topicId: string, offsets: readonly bigint[]): Commit[] {
+export function marked(
+  tables: Tables,
+  { id, readerId }: { readonly id: string; readonly readerId: string },
+  topicId: string,
+  offsets: readonly bigint[],
+): Commit[] {
   const { origin } = progressOf(id).start.tryGet(tables, START) ?? {};
   const origins = origin?.topicId === topicId ? origin.offsets : [];
   return offsets.map((offset, partition) => ({
     offset,
-    metadata: `holdfast/${id}/${origins[partition] ?? -1}`,
+    metadata: `holdfast/${id}/${origins[partition] ?? -1}/${readerId}`,
   }));
 }
 
 /** Returns undefined if another consumer, or a reset of the group, has set the offset. */
 export function markOf({ metadata }: Commit): Mark | undefined {
-  const [, subscriptionId, origin] = /^holdfast\/(\w{1,64})\/(-1|\d{1,19})$/.exec(metadata ?? "") ?? [];
+  const [, subscriptionId, origin, readerId] =
+    /^holdfast\/(\w{1,64})\/(-1|\d{1,19})(?:\/(\w{1,64}))?$/.exec(metadata ?? "") ?? [];
   if (subscriptionId === undefined || origin === undefined) return undefined;
-  return { subscriptionId, origin: BigInt(origin) };
+  return { subscriptionId, origin: BigInt(origin), readerId };
 }
 
 /**

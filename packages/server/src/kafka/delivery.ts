@@ -18,7 +18,8 @@ import { outcomeError } from "../engine/engine.ts";
 import { placeRecord, readRemote } from "../engine/remote-invocations.ts";
 import { Backlog } from "./backlog.ts";
 import type { Consumption } from "./properties.ts";
-import { prepareRecord, TEMPORARY_CODES, type RecordLimits } from "./record-call.ts";
+import { findSink, prepareRecord, TEMPORARY_CODES, type RecordLimits } from "./record-call.ts";
+import type { KafkaRecord } from "./records.ts";
 import {
   conflictsPrefix,
   FAILURES_KEPT,
@@ -26,9 +27,9 @@ import {
   progressOf,
   START,
   type Progress,
+  type StoredFailure,
   type StoredSubscription,
 } from "./stored.ts";
-import type { KafkaRecord } from "./topic-client.ts";
 
 export type DeliveryParts = {
   readonly engine: EngineAccess;
@@ -43,9 +44,21 @@ export type Stall = {
   readonly status: "throttled" | "failing";
   readonly message: string;
   readonly since: number;
+  /** When the reason was last observed. It is absent if the reason is observed continuously. */
+  readonly observedAt?: number;
+  /** True if other partitions are still being read. */
+  readonly isPartial?: boolean;
 };
 
+/** `isPartial` is true if the records of other partitions may be deliverable. */
 type Obstacle = Omit<Stall, "since">;
+
+type DeliverOptions = {
+  /** How long to wait for an obstacle that affects only the record's partition. Undefined if the topic has one partition. */
+  readonly yieldAfterMs?: number | undefined;
+  /** True if the caller has just called `countBacklog`, so that many partitions can share one count. */
+  readonly isCounted?: boolean;
+};
 
 /** The place of a record, or the offset at which a partition continues. */
 export type Place = { readonly topicId: string; readonly partition: number; readonly offset: bigint };
@@ -84,64 +97,121 @@ export class Delivery {
     });
   }
 
-  /** Resolves when the record's invocation or failure is applied. Waits for as long as the engine cannot accept it. */
-  async deliver(topicId: string, record: KafkaRecord, signal: AbortSignal): Promise<void> {
+  /** If another partition of the engine is unavailable, the previous count remains. */
+  async countBacklog(): Promise<void> {
+    await this.#backlog.count().catch(obstacleOf);
+  }
+
+  /**
+   * Resolves with undefined when the record's invocation or failure is applied, or with the reason why its partition must wait.
+   * Waits for as long as the engine cannot accept any record.
+   */
+  async deliver(
+    topicId: string,
+    record: KafkaRecord,
+    signal: AbortSignal,
+    { yieldAfterMs, isCounted = false }: DeliverOptions,
+  ): Promise<string | undefined> {
     try {
+      let waitedMs = 0;
       for (let waitMs = WAIT_MS_MIN; ; waitMs = Math.min(2 * waitMs, WAIT_MS_MAX)) {
-        const obstacle = await this.#attempt(topicId, record, signal).catch(obstacleOf);
-        if (obstacle === undefined) return;
-        this.stall = { ...obstacle, since: this.stall?.since ?? this.#parts.engine.now() };
+        const partition = yieldAfterMs === undefined ? undefined : record.partition;
+        const obstacle = await this.#checkBacklog(partition, isCounted && waitedMs === 0)
+          .then((full) => full ?? this.#attempt(topicId, record, signal))
+          .catch(obstacleOf);
+        if (obstacle === undefined) return undefined;
+        const { status, message, isPartial } = obstacle;
+        if (isPartial === true && waitedMs >= (yieldAfterMs ?? Infinity)) return message;
+        this.stall = { status, message, since: this.stall?.since ?? this.#parts.engine.now() };
         await sleep(waitMs, undefined, { signal });
+        waitedMs += waitMs;
       }
     } finally {
       this.stall = undefined;
     }
   }
 
+  /** `partition` is undefined if it may use the whole backlog. */
+  async #checkBacklog(partition: number | undefined, isCounted: boolean): Promise<Obstacle | undefined> {
+    const backlog = this.#backlog;
+    const hasRoom = (): boolean =>
+      !(partition === undefined ? backlog.isFull : backlog.hasUsedShare(partition));
+    if (!hasRoom() && !isCounted) await backlog.count();
+    if (hasRoom()) return undefined;
+    const { backlogMax } = this.#consumption;
+    if (!backlog.isFull)
+      return partitionObstacle(
+        `Its waiting invocations have used its share of the limit holdfast.backlog.max of ${backlogMax}`,
+      );
+    const message = `At least ${backlogMax} of its invocations are waiting, which is the limit holdfast.backlog.max`;
+    return { status: "throttled", message };
+  }
+
   async #attempt(topicId: string, record: KafkaRecord, signal: AbortSignal): Promise<Obstacle | undefined> {
     const { engine, limits, subscription } = this.#parts;
-    const { backlogMax, isOrdered } = this.#consumption;
+    const { isOrdered, headerNames } = this.#consumption;
     const { partition, offset, key } = record;
-    if (await this.#backlog.isFull()) {
-      const message = `At least ${backlogMax} of its invocations are waiting, which is the limit holdfast.backlog.max`;
-      return { status: "throttled", message };
-    }
-    const lane = isOrdered && key !== null ? (hashBytes(key) >>> 0) % LANES : undefined;
+    const isWorkflow =
+      findSink(engine.tables, subscription.service, subscription.handler).handler.kind === "run";
+    const lane = (isOrdered || isWorkflow) && key !== null ? (hashBytes(key) >>> 0) % LANES : undefined;
     const earlier = lane === undefined ? undefined : this.#progress.lanes.get(engine.tables, lane)?.id;
-    const isRemote = earlier !== undefined && engine.tables.partitions.remoteOwnerOf(earlier) !== undefined;
     if (
-      isRemote
-        ? !(await this.#hasCompleted(earlier))
-        : earlier !== undefined &&
-          (engine.tables.invocations.get(earlier)?.status ?? "completed") !== "completed"
+      earlier !== undefined &&
+      !(await (isOrdered ? this.#hasCompleted(earlier) : this.#isDecided(earlier)))
     )
-      return { status: "throttled", message: `The next record must wait until ${earlier} has completed` };
+      return partitionObstacle(`The next record must wait until ${earlier} has completed`);
     const after = { topicId, partition, offset: offset + 1n };
     try {
-      const create = await prepareRecord(engine, limits, subscription, record);
+      const { create, invalidReason } = await prepareRecord(
+        engine,
+        limits,
+        subscription,
+        record,
+        headerNames,
+      );
       const replyTo = `${conflictsPrefix(subscription.id)}${partition}/${offset}`;
       const position = this.#position(after);
       // Deleting the subscription removes its positions, so a late conflict leaves no document.
       const reply = { replyTo, replyIf: position.key };
       // An ordered call stays in this partition if it can, because waiting for a remote one is slower.
       const invoke = placeRecord(engine.tables, create(), reply, lane === undefined);
-      const order = lane === undefined ? [] : [this.#progress.lanes.change(lane, { id: invoke.id })];
-      const rejection = await this.#propose(invoke, [position, ...order], signal);
+      const documents = [position];
+      // A workflow run with an invalid value occupies its key until it has failed. A valid record with that key must wait,
+      // because it would be rejected as a duplicate.
+      const isAwaited = isOrdered || invalidReason !== undefined;
+      if (lane !== undefined && (isAwaited || earlier !== undefined))
+        documents.push(this.#progress.lanes.change(lane, isAwaited ? { id: invoke.id } : undefined));
+      const failure =
+        invalidReason === undefined ? undefined : this.#failure(partition, offset, invalidReason, invoke.id);
+      const rejection = await this.#propose(invoke, documents, signal, failure);
       // The object's queue is full, or the handler has changed since the record was prepared.
-      if (rejection !== undefined) return { status: "throttled", message: rejection.message };
-      this.#backlog.add(invoke.id);
+      if (rejection !== undefined) return partitionObstacle(rejection.message);
+      this.#backlog.add(invoke.id, partition);
       this.started += 1;
     } catch (error) {
       if (!(error instanceof HoldfastError) || !isAboutRecord(error)) throw error;
-      await this.skip(offset, after, error.message, signal);
+      const changes = [this.#position(after), this.#skipped({ topicId, partition, offset })];
+      await this.noteFailure(partition, offset, error.message, signal, changes);
     }
     return undefined;
   }
 
+  /** Returns true if an invocation has completed, or if its handler has accepted the input and is working on it. */
+  async #isDecided(id: string): Promise<boolean> {
+    const { engine } = this.#parts;
+    let row = engine.tables.invocations.get(id);
+    for await (const copy of readRemote(engine, [id], "rows")) if (copy.id === id) row = copy.row;
+    return (
+      row === undefined || row.status === "completed" || (row.commandCount > 1 && row.output === undefined)
+    );
+  }
+
   /** Reads the latest invocations of all lanes together, so that most records need no request to another partition. */
   async #hasCompleted(id: string): Promise<boolean> {
-    if (this.#completed.delete(id)) return true;
     const { engine } = this.#parts;
+    if (engine.tables.partitions.remoteOwnerOf(id) === undefined)
+      return (engine.tables.invocations.get(id)?.status ?? "completed") === "completed";
+    if (this.#completed.delete(id)) return true;
     const ids = Array.from(
       { length: LANES },
       (_, lane) => this.#progress.lanes.tryGet(engine.tables, lane)?.id ?? "",
@@ -162,7 +232,10 @@ export class Delivery {
       if (documentText(engine.tables, key) === undefined) continue;
       const [partition = "", offset = ""] = key.slice(prefix.length).split("/");
       const reason = `The workflow "${subscription.service}" was already started with this key, as ${id}`;
-      await this.noteFailure(Number(partition), BigInt(offset), reason, signal, [{ key, text: undefined }]);
+      const { topicId = "" } = this.#progress.positions.get(engine.tables, partition) ?? {};
+      const place = { topicId, partition: Number(partition), offset: BigInt(offset) };
+      const changes = [{ key, text: undefined }, this.#skipped(place)];
+      await this.noteFailure(place.partition, place.offset, reason, signal, changes);
     }
   }
 
@@ -200,23 +273,36 @@ export class Delivery {
     signal: AbortSignal,
     changes: readonly DocumentChange[] = [],
   ): Promise<void> {
-    const { engine, subscription, onFailure } = this.#parts;
-    const { failures } = this.#progress;
-    const failure = {
-      number: (failures.get(engine.tables, NEWEST)?.number ?? 0) + 1,
+    const rejection = await this.#propose(KEEP, changes, signal, this.#failure(partition, offset, reason));
+    if (rejection !== undefined) throw rejection;
+  }
+
+  /** Propose the failure in the same tick, because its number depends on the tables. */
+  #failure(partition: number, offset: bigint, reason: string, invocationId?: string): StoredFailure {
+    const { engine, subscription } = this.#parts;
+    return {
+      number: (this.#progress.failures.get(engine.tables, NEWEST)?.number ?? 0) + 1,
       topic: subscription.topic,
       partition,
       offset: String(offset),
       at: iso(engine.now()),
       message: shortText(reason, MESSAGE_LENGTH_MAX),
+      ...(invocationId === undefined ? {} : { invocationId }),
     };
-    const kept = [failure.number % FAILURES_KEPT, NEWEST].map((name) => failures.change(name, failure));
-    const rejection = await this.#propose(KEEP, [...changes, ...kept], signal);
-    if (rejection !== undefined) throw rejection;
-    engine.whenDurable(
-      () => onFailure(failure),
-      () => {},
-    );
+  }
+
+  /** Adds a record to its partition's range of skipped records. Conflicts are reported out of order. */
+  #skipped({ topicId, partition, offset }: Place): DocumentChange {
+    const { skipped } = this.#progress;
+    const stored = skipped.get(this.#parts.engine.tables, partition);
+    const before = stored?.topicId === topicId ? stored : undefined;
+    const [first, last] = [BigInt(before?.firstOffset ?? offset), BigInt(before?.lastOffset ?? offset)];
+    return skipped.change(partition, {
+      topicId,
+      count: (before?.count ?? 0) + 1,
+      firstOffset: String(offset < first ? offset : first),
+      lastOffset: String(offset > last ? offset : last),
+    });
   }
 
   #position({ topicId, partition, offset }: Place): DocumentChange {
@@ -226,11 +312,14 @@ export class Delivery {
   /** Resolves when the record is applied, or with the reason if it is rejected. The first document must be a change. */
   async #propose(
     body: RecordBody,
-    documents: readonly DocumentChange[],
+    changes: readonly DocumentChange[],
     signal: AbortSignal,
+    failure?: StoredFailure,
   ): Promise<HoldfastError | undefined> {
     signal.throwIfAborted();
-    const { engine } = this.#parts;
+    const { engine, onFailure } = this.#parts;
+    const names = failure === undefined ? [] : [failure.number % FAILURES_KEPT, NEWEST];
+    const documents = [...changes, ...names.map((name) => this.#progress.failures.change(name, failure))];
     const proposal = engine.propose(body, documents);
     proposal.catch(() => undefined);
     // The engine usually applies a proposal synchronously. If it has not, it has rejected the proposal or is holding it.
@@ -239,8 +328,17 @@ export class Delivery {
       const outcome = await proposal;
       if (!outcome.ok) return outcomeError(outcome);
     }
+    if (failure !== undefined)
+      engine.whenDurable(
+        () => onFailure(failure),
+        () => {},
+      );
     return undefined;
   }
+}
+
+function partitionObstacle(message: string): Obstacle {
+  return { status: "throttled", message, isPartial: true };
 }
 
 /** Rethrows the error unless it is temporary. */

@@ -12,6 +12,7 @@ import {
   type SubscriptionDetail,
   type SubscriptionInfo,
   type SubscriptionRequest,
+  type SubscriptionUpdate,
 } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
@@ -34,6 +35,7 @@ import {
   SUBSCRIPTIONS,
   type Start,
   type StoredCluster,
+  type StoredSubscription,
 } from "./stored.ts";
 import { describeError, requireKafkaClient } from "./topic-client.ts";
 
@@ -53,6 +55,7 @@ export type Audit = (change: {
 
 /** The maximum number of clusters, and of subscriptions. It bounds the work of a list request and of a health check. */
 const COUNT_MAX = 200;
+const START_OPTIONS = ["group.id", "auto.offset.reset"];
 
 export class Kafka {
   readonly #engine: EngineAccess;
@@ -166,6 +169,7 @@ export class Kafka {
           return this.subscription(same.id);
         throw conflict(`subscription ${same.id} has the same source and sink, but different options`);
       }
+      this.#requireUnusedSink(subscription);
       // The subscriptions would overwrite each other's commits, so one could start after records that only the other has read.
       // A default group is new, so it cannot conflict.
       const conflicting = siblings.find(({ reader }) => reader.groupId === groupId);
@@ -190,6 +194,40 @@ export class Kafka {
         `If you changed the group on purpose, no action is needed. Otherwise, delete ${id} and create it again with group.id=${previous}, which repeats all records that were delivered since that deletion`;
       this.#settings.onWarning(warning);
       return { ...created, warnings: [...created.warnings, warning] };
+    });
+  }
+
+  /**
+   * The positions belong to the subscription's ID, which does not change. The new reader starts only after the last proposal
+   * of the previous reader was applied, so each record reaches exactly one of the two handlers.
+   */
+  updateSubscription(id: string, update: SubscriptionUpdate, audit: Audit): Promise<SubscriptionDetail> {
+    return this.#change(async () => {
+      const before = this.#find(id).subscription;
+      if (update.sink === undefined && update.options === undefined)
+        throw invalidKafka('an update requires "sink" or "options"');
+      const options = { ...before.options, ...update.options };
+      checkOptions(options);
+      const fixed = START_OPTIONS.find((name) => options[name] !== before.options[name]);
+      if (fixed !== undefined)
+        throw invalidKafka(`"${fixed}" determines where a subscription starts, so it cannot be updated`);
+      const after = {
+        ...before,
+        ...(update.sink === undefined ? {} : this.#resolveSink(update.sink)),
+        options,
+      };
+      const sink = sinkOf(after);
+      if (sink !== sinkOf(before)) this.#requireUnusedSink(after, id);
+      const changes = [
+        ...(sink === sinkOf(before) ? [] : [`sink from ${sinkOf(before)} to ${sink}`]),
+        ...(isDeepStrictEqual(options, before.options) ? [] : [namesOf(update.options ?? {})]),
+      ];
+      if (changes.length > 0) {
+        const entry = audit({ action: "update subscription", target: id, detail: changes.join("; ") });
+        await this.#store([SUBSCRIPTIONS.change(id, after), ...entry]);
+        this.#startReaders();
+      }
+      return this.subscription(id);
     });
   }
 
@@ -305,19 +343,39 @@ export class Kafka {
     const [, cluster, topic] = /^kafka:\/\/([\w.-]{1,253})\/([\w.-]{1,249})$/.exec(source) ?? [];
     if (cluster === undefined || topic === undefined)
       throw invalidKafka('"source" must be kafka://CLUSTER/TOPIC');
-    const [, service, handler] = /^service:\/\/([^/]+)\/([^/]+)$/.exec(sink) ?? [];
-    if (service === undefined || handler === undefined)
-      throw invalidKafka('"sink" must be service://SERVICE/HANDLER');
     if (this.#findCluster(cluster) === undefined)
       throw invalidKafka(
         `there is no cluster "${cluster}" (known clusters: ${this.#clusterNames().join(", ") || "none"})`,
       );
+    return { cluster, topic, ...this.#resolveSink(sink) };
+  }
+
+  #resolveSink(sink: string): Record<"service" | "handler", string> {
+    const [, service, handler] = /^service:\/\/([^/]+)\/([^/]+)$/.exec(sink) ?? [];
+    if (service === undefined || handler === undefined)
+      throw invalidKafka('"sink" must be service://SERVICE/HANDLER');
     try {
       findSink(this.#engine.tables, service, handler);
     } catch (error) {
       throw error instanceof HoldfastError ? invalidKafka(error.message) : error;
     }
-    return { cluster, topic, service, handler };
+    return { service, handler };
+  }
+
+  /** A handler also runs under its former names, so a second subscription under any of them would deliver each record twice. */
+  #requireUnusedSink(requested: StoredSubscription, ownId?: string): void {
+    const isNameOf = (name: StoredSubscription, { service, handler }: StoredSubscription): boolean => {
+      const { renamedFrom = [] } = this.#engine.tables.service(service)?.handlers.get(handler) ?? {};
+      return [`${service}/${handler}`, ...renamedFrom].includes(`${name.service}/${name.handler}`);
+    };
+    const source = sourceOf(requested);
+    for (const { id, subscription: other } of this.#running.values()) {
+      if (id === ownId || sourceOf(other) !== source) continue;
+      if (isNameOf(other, requested) || isNameOf(requested, other))
+        throw conflict(
+          `subscription ${id} already sends ${source} to this handler as ${sinkOf(other)}, so update that subscription instead`,
+        );
+    }
   }
 
   async #store(documents: readonly DocumentChange[]): Promise<void> {
@@ -331,7 +389,7 @@ export class Kafka {
     return result;
   }
 
-  /** Starts a reader for each subscription that has none, and replaces a reader if its cluster has changed or a deletion failed. */
+  /** Starts a reader for each subscription that has none, and replaces a reader after an update or a failed deletion. */
   #startReaders(): void {
     if (this.#isClosed) return;
     const engine = this.#engine;
@@ -343,8 +401,9 @@ export class Kafka {
         if (subscription === undefined) return;
         const cluster = this.#findCluster(subscription.cluster);
         const properties = cluster && { ...cluster.properties, ...subscription.options };
-        const previous = this.#running.get(id)?.reader;
-        if (previous?.isClosed === false && isDeepStrictEqual(previous.properties, properties)) return;
+        const { reader: previous, subscription: before } = this.#running.get(id) ?? {};
+        const isCurrent = isDeepStrictEqual([before, previous?.properties], [subscription, properties]);
+        if (isCurrent && previous?.isClosed === false) return;
         const onFailure = (failure: RecordFailure): void =>
           onWarning(`Subscription ${id} could not deliver a record. ${reports.failureText(failure)}`);
         const parts = { engine, limits, subscription: { ...subscription, id }, onFailure };

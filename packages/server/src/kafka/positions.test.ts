@@ -31,7 +31,7 @@ function prepare(topicId, committed, recordsBeforeCrash = -1, metadata = null) {
     ...parts,
     client: {
       committed: async () => committed.map((offset) => ({ offset, metadata })),
-      offsets: async () => [0n, 0n, 0n],
+      availableOffsets: async (_layout, _at, partitions) => new Map(partitions.map((each) => [each, 0n])),
     },
     layout: { id: topicId, leaders: [1, 1, 1] },
     delivery: new Delivery(parts, consumption),

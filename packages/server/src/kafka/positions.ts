@@ -4,7 +4,7 @@ import { markOf, startOffset } from "./commit-marks.ts";
 import type { Delivery, DeliveryParts, Place } from "./delivery.ts";
 import type { Consumption } from "./properties.ts";
 import { progressOf, START, type Start } from "./stored.ts";
-import type { TopicClient, TopicLayout } from "./topic-client.ts";
+import type { Commit, TopicClient, TopicLayout } from "./topic-client.ts";
 
 export type Session = Pick<DeliveryParts, "engine" | "subscription"> & {
   readonly client: TopicClient;
@@ -38,11 +38,13 @@ export async function loadPositions(
   }
   const stored = layout.leaders.map((_, partition) => positions.get(engine.tables, partition));
   // Everything in a later partition, or in a recreated topic, is newer than the subscription.
-  const earliest = await client.offsets("earliest");
+  const unknown = [...stored.keys()].filter((partition) => stored[partition]?.topicId !== layout.id);
+  // An unavailable partition starts at offset 0. If Kafka has deleted that offset, `skipGap` reports it later.
+  const earliest = await client.availableOffsets(layout, "earliest", unknown);
   const added: Place[] = [];
   const offsets: bigint[] = [];
   for (const [partition, position] of stored.entries()) {
-    const first = { topicId: layout.id, partition, offset: earliest[partition] ?? 0n };
+    const first = { topicId: layout.id, partition, offset: earliest.get(partition) ?? 0n };
     offsets.push(position?.topicId === layout.id ? BigInt(position.next) : first.offset);
     if (position === undefined) added.push(first);
     else if (position.topicId !== layout.id) {
@@ -56,25 +58,41 @@ export async function loadPositions(
   return offsets;
 }
 
-/** Returns the start of each partition for a subscription without a predecessor. */
+/**
+ * Returns the start of each partition for a subscription without a predecessor. `since` is defined for `latest`.
+ *
+ * Holdfast commits all partitions together, so a partition that its commit lacks was added later, and is read from its start.
+ * Other consumers can commit only some partitions, so `auto.offset.reset` decides for the rest. If that option is not set,
+ * nothing is skipped, and a failure reports it.
+ */
 async function firstPlaces(
   session: Session,
-  { groupId }: Consumption,
+  { groupId, hasOffsetReset }: Consumption,
   since: number | undefined,
   isCreating: () => boolean,
 ): Promise<Place[]> {
-  const { client, layout, subscription } = session;
-  const committed = groupId === undefined ? [] : await groupOffsets(session);
-  // If any offset is known, a partition without one was added later.
-  const startsAtEnd = since !== undefined && !committed.some((offset) => offset >= 0n);
-  const bounds = await client.offsets(startsAtEnd ? "latest" : "earliest");
+  const { client, layout, subscription, delivery, signal } = session;
+  const commits = groupId === undefined ? [] : await client.committed(layout);
+  const committed = await groupOffsets(session, commits);
+  const isOwnCommit = commits.some((commit) => markOf(commit) !== undefined);
+  const startsAtEnd =
+    since !== undefined && (!committed.some((offset) => offset >= 0n) || (hasOffsetReset && !isOwnCommit));
+  const bounds = await client.offsets(layout, startsAtEnd ? "latest" : "earliest");
   // If the topic's end could not be read during the request that created the subscription, it is found by timestamp.
   const isLate = since !== subscription.createdAt || !isCreating();
-  const byTime = startsAtEnd && isLate ? await client.offsets(since) : [];
-  return layout.leaders.map((_, partition) => {
+  const byTime = startsAtEnd && isLate ? await client.offsets(layout, since) : [];
+  const isAmbiguous = since !== undefined && !startsAtEnd && !isOwnCommit;
+  const ends = isAmbiguous ? await client.offsets(layout, "latest") : bounds;
+  const places: Place[] = [];
+  for (const [partition, bound] of bounds.entries()) {
     const known = [committed[partition] ?? -1n, byTime[partition] ?? -1n].find((each) => each >= 0n);
-    return { topicId: layout.id, partition, offset: known ?? bounds[partition] ?? 0n };
-  });
+    places.push({ topicId: layout.id, partition, offset: known ?? bound });
+    if (known !== undefined || ends[partition] === bound) continue;
+    const reason =
+      "The group has offsets for other partitions but not for this one, and auto.offset.reset is not set, so the existing records of this partition are delivered. To choose, set auto.offset.reset when you subscribe";
+    await delivery.noteFailure(partition, bound, reason, signal);
+  }
+  return places;
 }
 
 /**
@@ -82,9 +100,12 @@ async function firstPlaces(
  * can mean a restore or a move from another server. Reading again would repeat work after a move, so the offset applies, and
  * a failure reports it.
  */
-async function groupOffsets({ client, layout, subscription, delivery, signal }: Session): Promise<bigint[]> {
+async function groupOffsets(
+  { subscription, delivery, signal }: Session,
+  commits: readonly Commit[],
+): Promise<bigint[]> {
   const offsets: bigint[] = [];
-  for (const [partition, commit] of (await client.committed(layout)).entries()) {
+  for (const [partition, commit] of commits.entries()) {
     const mark = markOf(commit);
     offsets.push(startOffset(commit, subscription.id));
     if (mark === undefined || mark.subscriptionId === subscription.id || commit.offset === 0n) continue;
@@ -124,20 +145,24 @@ async function inheritedPlaces(
   return places;
 }
 
-/** Moves the partitions of `node` whose offsets no longer exist to the nearest offset that does, and records each gap. */
-export async function skipGaps(session: Session, node: number, offsets: readonly bigint[]): Promise<void> {
+/**
+ * Moves a partition whose offset no longer exists to the nearest offset that does, records the gap, and returns the new offset.
+ * Returns undefined if the broker does not confirm the gap.
+ */
+export async function skipGap(
+  session: Session,
+  partition: number,
+  offset: bigint,
+): Promise<bigint | undefined> {
   const { client, layout, delivery, signal } = session;
-  const [earliest, latest] = [await client.offsets("earliest"), await client.offsets("latest")];
-  let hasMoved = false;
-  for (const [partition, offset] of offsets.entries()) {
-    const [first = offset, end = offset] = [earliest[partition], latest[partition]];
-    if (layout.leaders[partition] !== node || (offset >= first && offset <= end)) continue;
-    const [next, reason] =
-      offset < first
-        ? [first, `Kafka deleted the offsets from ${offset} to ${first - 1n} before they were read`]
-        : [end, `Kafka truncated the partition to offset ${end}, and reading continues there`];
-    await delivery.skip(offset, { topicId: layout.id, partition, offset: next }, reason, signal);
-    hasMoved = true;
-  }
-  if (!hasMoved) throw new Error("The broker reported an offset as out of range, but lists it as available");
+  const bound = async (at: "earliest" | "latest"): Promise<bigint> =>
+    (await client.availableOffsets(layout, at, [partition])).get(partition) ?? offset;
+  const [first, end] = [await bound("earliest"), await bound("latest")];
+  if (offset >= first && offset <= end) return undefined;
+  const [next, reason] =
+    offset < first
+      ? [first, `Kafka deleted the offsets from ${offset} to ${first - 1n} before they were read`]
+      : [end, `Kafka truncated the partition to offset ${end}, and reading continues there`];
+  await delivery.skip(offset, { topicId: layout.id, partition, offset: next }, reason, signal);
+  return next;
 }

@@ -59,6 +59,10 @@ const CONSUMPTION: ReadonlyMap<string, Rule> = new Map(
     "client.id": { pattern: /^.{1,255}$/, expected: "1 to 255 characters long" },
     "isolation.level": choice("read_committed", "read_uncommitted"),
     "holdfast.backlog.max": { pattern: /^([1-9]\d{0,3}|10000)$/, expected: "an integer from 1 to 10000" },
+    "holdfast.headers": {
+      pattern: /^([^\s,]{1,255}(,[^\s,]{1,255}){0,99})?$/,
+      expected: "* or a comma-separated list of up to 100 header names",
+    },
     "holdfast.ordered": choice("true", "false"),
   }),
 );
@@ -133,17 +137,23 @@ export function connectionOf(properties: KafkaProperties): {
 
 export type Consumption = {
   readonly startsAtEnd: boolean;
+  /** False if `startsAtEnd` is only the default. */
+  readonly hasOffsetReset: boolean;
   readonly groupId: string | undefined;
   readonly backlogMax: number;
   readonly isOrdered: boolean;
+  /** The lowercase names of the record headers that the handler receives, or "*". */
+  readonly headerNames: readonly string[];
 };
 
 export function consumptionOf(properties: KafkaProperties): Consumption {
   return {
     startsAtEnd: !/^(earliest|smallest|beginning)$/i.test(properties["auto.offset.reset"] ?? ""),
+    hasOffsetReset: properties["auto.offset.reset"] !== undefined,
     groupId: properties["group.id"],
     backlogMax: Number(properties["holdfast.backlog.max"] ?? 1_000),
     isOrdered: properties["holdfast.ordered"]?.toLowerCase() === "true",
+    headerNames: properties["holdfast.headers"]?.toLowerCase().match(/[^,]+/g) ?? [],
   };
 }
 

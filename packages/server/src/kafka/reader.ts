@@ -1,6 +1,7 @@
 /**
  * Reads the topic of one subscription until it is closed. Reading happens in sessions. A session starts from the stored
- * positions with new connections, and ends on any error or when the topic's layout changes.
+ * positions with new connections, and ends when the topic's layout changes or on an error that is not limited to
+ * some partitions.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,11 +11,14 @@ import { HoldfastError, type KafkaProperties } from "@holdfast/protocol";
 
 import { marked, markOf } from "./commit-marks.ts";
 import { Delivery, type DeliveryParts, type Stall } from "./delivery.ts";
-import { loadPositions, skipGaps, type Session } from "./positions.ts";
+import { FetchLoop } from "./fetch-loop.ts";
+import { GroupWatch } from "./group-watch.ts";
+import { PartitionStalls } from "./partition-stalls.ts";
+import { loadPositions, type Session } from "./positions.ts";
 import { consumptionOf, type Consumption } from "./properties.ts";
 import { findSink } from "./record-call.ts";
 import { storedOffsets, type TopicOffsets } from "./stored.ts";
-import { describeError, TopicClient, type Fetched, type TopicLayout } from "./topic-client.ts";
+import { describeError, TopicClient, UnknownTopicError, type TopicLayout } from "./topic-client.ts";
 
 /** The minimum and maximum delay after a failed session. The delay doubles with each failure. */
 const [RETRY_MS_MIN, RETRY_MS_MAX] = [100, 5_000];
@@ -22,8 +26,6 @@ const [RETRY_MS_MIN, RETRY_MS_MAX] = [100, 5_000];
 const REVIEW_MS = 1_000;
 /** Unchanged offsets are committed again after this many reviews, because they can expire or be reset in the group. */
 const RECOMMIT_REVIEWS = 10;
-/** The number of records after which the reader waits for durability, which also yields to the event loop. */
-const SLICE_RECORDS = 200;
 /** How long an admin request waits for the broker, and how long `close` waits for the session. */
 const [RESPONSE_MS, CLOSE_MS] = [5_000, 1_000];
 
@@ -40,8 +42,9 @@ export class Reader {
   /** The consumer group. It defaults to the subscription's ID. */
   readonly groupId: string;
   readonly delivery: Delivery;
-  /** The end offset of each partition at the last review. */
-  ends: readonly bigint[] | undefined;
+  readonly groupWatch: GroupWatch = new GroupWatch();
+  /** The end offset of each partition when it was last available. */
+  ends: ReadonlyArray<bigint | undefined> | undefined;
   /** The most recent error of a session or of a commit, even if it has been resolved. `at` is in engine time. */
   lastError: { readonly at: number; readonly message: string } | undefined;
   /** Set while commits are failing. Reading continues, because it does not depend on committed offsets. */
@@ -51,6 +54,7 @@ export class Reader {
   readonly #closing = new AbortController();
   readonly #positioned = Promise.withResolvers<void>();
   readonly #running: Promise<void>;
+  readonly #partitionStalls: PartitionStalls;
   #failing: Stall | undefined;
   #isCreating = false;
 
@@ -62,12 +66,17 @@ export class Reader {
     this.groupId = (properties === undefined ? groupId : properties["group.id"]) ?? id;
     this.#consumption = consumptionOf(properties ?? options);
     this.delivery = new Delivery(parts, this.#consumption);
+    this.#partitionStalls = new PartitionStalls(parts.engine, (message) => {
+      this.lastError = { at: parts.engine.now(), message };
+    });
     if (previous !== undefined) previous.#closing.abort();
     this.#running = Promise.resolve(previous && previous.#running).then(() => this.#run());
   }
 
-  get stall(): Stall | undefined {
-    return this.delivery.stall ?? this.#failing;
+  /** The stalls of the whole subscription come before that of its partitions. */
+  get stalls(): Stall[] {
+    const ofPartitions = this.#partitionStalls.summary(this.ends?.length ?? 0);
+    return [this.delivery.stall, this.#failing, ofPartitions].filter((stall) => stall !== undefined);
   }
 
   get isClosed(): boolean {
@@ -128,7 +137,8 @@ export class Reader {
 
   #commit(client: TopicClient, layout: TopicLayout, offsets: readonly bigint[]): Promise<void> {
     const { engine, subscription } = this.#parts;
-    return client.commit(layout, marked(engine.tables, subscription.id, layout.id, offsets));
+    const committer = { id: subscription.id, readerId: this.groupWatch.readerId };
+    return client.commit(marked(engine.tables, committer, layout.id, offsets));
   }
 
   async #connect(): Promise<TopicClient> {
@@ -170,15 +180,16 @@ export class Reader {
     try {
       this.#closing.signal.throwIfAborted();
       const layout = await client.layout().catch(async (error: unknown) => {
-        if (await client.isUnknownTopic(error)) await this.delivery.noteMissingTopic(signal);
+        if (error instanceof UnknownTopicError) await this.delivery.noteMissingTopic(signal);
         throw error;
       });
       const session = { engine, subscription, client, layout, delivery: this.delivery, signal };
       const offsets = await loadPositions(session, this.#consumption, () => this.#isCreating);
-      this.ends = await client.offsets("latest");
+      await this.#measureEnds(session);
       this.#requireSink();
       this.#positioned.resolve();
-      reading = this.#read(session, offsets);
+      this.#partitionStalls.keepBelow(layout.leaders.length);
+      reading = new FetchLoop(session, offsets, this.#partitionStalls).run(() => (this.#failing = undefined));
       await Promise.race([reading, this.#review(session, offsets)]);
     } finally {
       end();
@@ -193,47 +204,19 @@ export class Reader {
     findSink(engine.tables, subscription.service, subscription.handler);
   }
 
-  /** Advances `offsets`, and keeps at most one response per broker in memory. Returns if the positions must be read again. */
-  async #read(session: Session, offsets: bigint[]): Promise<void> {
-    const { client, layout, signal } = session;
-    const fetchFrom = (node: number): Promise<readonly [number, Fetched]> => {
-      const response = client.fetch(layout, node, [...offsets]).then((fetched) => [node, fetched] as const);
-      response.catch(() => undefined);
-      return response;
-    };
-    const responses = new Map([...new Set(layout.leaders)].map((node) => [node, fetchFrom(node)]));
-    for (;;) {
-      signal.throwIfAborted();
-      const [node, fetched] = await Promise.race(responses.values());
-      if (fetched === "out-of-range") return await skipGaps(session, node, offsets);
-      this.#failing = undefined;
-      let count = 0;
-      for (const { partition, records, next } of fetched) {
-        for (const record of records) {
-          await this.delivery.deliver(layout.id, record, signal);
-          offsets[partition] = record.offset + 1n;
-          if (++count % SLICE_RECORDS !== 0) continue;
-          await this.delivery.noteConflicts(signal);
-          await this.delivery.flush();
-        }
-        if (next <= (offsets[partition] ?? 0n)) continue;
-        await this.delivery.moveTo([{ topicId: layout.id, partition, offset: next }], signal);
-        offsets[partition] = next;
-      }
-      await this.delivery.noteConflicts(signal);
-      // Reinserting moves the broker to the end, so that a busy broker cannot starve the others.
-      responses.delete(node);
-      responses.set(node, fetchFrom(node));
-    }
+  async #measureEnds({ client, layout }: Session): Promise<void> {
+    const found = await client.availableOffsets(layout, "latest", [...layout.leaders.keys()]);
+    this.ends = layout.leaders.map((_, partition) => found.get(partition) ?? this.ends?.[partition]);
   }
 
   /** Returns when the layout has changed. */
-  async #review({ client, layout, signal }: Session, applied: readonly bigint[]): Promise<void> {
+  async #review(session: Session, applied: readonly bigint[]): Promise<void> {
+    const { client, layout, signal } = session;
     let committed: readonly bigint[] = [];
     for (let count = 1; ; count++) {
       await sleep(REVIEW_MS, undefined, { signal });
       if (!isDeepStrictEqual(await client.layout(), layout)) return;
-      this.ends = await client.offsets("latest");
+      await this.#measureEnds(session);
       this.#requireSink();
       await this.delivery.noteConflicts(signal);
       const offsets = [...applied];
@@ -241,7 +224,9 @@ export class Reader {
         if (count % RECOMMIT_REVIEWS === 0 || !isDeepStrictEqual(offsets, committed)) {
           // The group must never be ahead of the log.
           await this.delivery.flush();
+          this.groupWatch.check(await client.committed(layout), this.#parts.engine.now());
           await this.#commit(client, layout, offsets);
+          this.groupWatch.recordCommit();
         }
         committed = offsets;
         this.commitStall = undefined;

@@ -2,16 +2,18 @@
 
 import { isUtf8 } from "node:buffer";
 
-import { hasBegun, runOf, type Tables } from "@holdfast/engine";
+import { hasBegun, hasReleasedKey, runOf, type Tables } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
+import type { PreparedInput } from "../bodies/call-input.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { findHandler, findService, requireKey, type CallAddress } from "../ingress/addressing.ts";
 import { prepareCall } from "../ingress/call.ts";
 import type { IngressSettings } from "../ingress/ingress-settings.ts";
 import { invokeRecord, validateCall, type InvokeRecord } from "../ingress/invoke-record.ts";
+import { recordHeaders } from "./record-headers.ts";
+import type { KafkaRecord } from "./records.ts";
 import type { StoredSubscription } from "./stored.ts";
-import type { KafkaRecord } from "./topic-client.ts";
 
 export type RecordLimits = Pick<IngressSettings, "bodyBytesMax" | "keyBytesMax" | "jsonDepthMax">;
 
@@ -27,6 +29,7 @@ export const TEMPORARY_CODES: ReadonlySet<string> = new Set([
 ]);
 
 const EMPTY = new Uint8Array(0);
+const HEADER_BYTES_MAX = 64 * 1024;
 
 /** Throws if the handler is not registered. A handler with `verify` counts as missing, because records have no signature. */
 export function findSink(
@@ -45,16 +48,24 @@ export function findSink(
   );
 }
 
-/**
- * Validates the record, and resolves with a function that creates the log record. Propose its result in the same tick. Both
- * steps throw a `HoldfastError` if the record cannot start an invocation.
- */
+export type PreparedRecord = {
+  /** Creates the log record. Propose it in the same tick. Throws a `HoldfastError` if the record cannot start an invocation. */
+  readonly create: () => InvokeRecord;
+  /**
+   * Set if the value is not JSON or does not match the handler's schema. The invocation starts anyway, so that the SDK fails
+   * it, and an operator can restart it after correcting the schema or the input.
+   */
+  readonly invalidReason: string | undefined;
+};
+
+/** Throws a `HoldfastError` if the record cannot start an invocation. */
 export async function prepareRecord(
   engine: EngineAccess,
   limits: RecordLimits,
   { id, topic, service, handler: name }: StoredSubscription & { readonly id: string },
   record: KafkaRecord,
-): Promise<() => InvokeRecord> {
+  headerNames: readonly string[],
+): Promise<PreparedRecord> {
   const { row, handler } = findSink(engine.tables, service, name);
   const key = handler.kind === "plain" ? "" : keyOf(record, service, limits.keyBytesMax);
   const body = record.value ?? EMPTY;
@@ -62,15 +73,7 @@ export async function prepareRecord(
     throw unreadable(
       `Its value has ${body.length} bytes, which exceeds the limit ingress.bodyBytesMax of ${limits.bodyBytesMax}`,
     );
-  const headers: Array<[string, string]> = [
-    ["restate.subscription.id", id],
-    ["kafka.topic", topic],
-    ["kafka.partition", String(record.partition)],
-    ["kafka.offset", String(record.offset)],
-    ["kafka.timestamp", String(record.timestamp)],
-  ];
-  if (record.key !== null && record.key.length <= limits.keyBytesMax)
-    headers.push(["kafka.key", Buffer.from(record.key).toString("base64url")]);
+  const headers = headersOf({ id, topic }, record, headerNames, limits);
   const context = { engine, principal: undefined, storedHeaders: () => headers };
   const address = { service, row, handler, key, mode: "send" as const };
   const request = {
@@ -81,12 +84,26 @@ export async function prepareRecord(
   };
   const call = validateCall({ ...address, handler: name, kind: handler.kind, flow: {} }, engine.now());
   // A record has no content type, so the content type rules of Restate's SDKs do not apply to it.
-  const prepared = await (row.usesRestateSdk
-    ? engine.bodies.runOrReject("prepareInput", body, { check: undefined, headers, digest: undefined })
-    : prepareCall(context, { headers: {} }, address, request));
-  return () => {
+  const unchecked = () =>
+    engine.bodies.runOrReject("prepareInput", body, { check: undefined, headers, digest: undefined });
+  let invalidReason: string | undefined;
+  let prepared: PreparedInput;
+  try {
+    prepared = await (row.usesRestateSdk
+      ? unchecked()
+      : prepareCall(context, { headers: {} }, address, request));
+  } catch (error) {
+    if (!isInvalidValue(error)) throw error;
+    invalidReason = error.message;
+    prepared = await unchecked();
+  }
+  const create = (): InvokeRecord => {
     const run = handler.kind === "run" ? runOf(engine.tables, { service, key }) : undefined;
-    if (run !== undefined && (run.status !== "completed" || hasBegun(engine.tables, run)))
+    if (
+      run !== undefined &&
+      !hasReleasedKey(engine.tables, run) &&
+      (run.status !== "completed" || hasBegun(engine.tables, run))
+    )
       throw new HoldfastError("workflow-already-started", { service, key, invocationId: run.id });
     const source = {
       kind: "subscription",
@@ -94,6 +111,43 @@ export async function prepareRecord(
     } as const;
     return { ...invokeRecord(engine, call, body, prepared), source };
   };
+  return { create, invalidReason };
+}
+
+function headersOf(
+  { id, topic }: { readonly id: string; readonly topic: string },
+  record: KafkaRecord,
+  headerNames: readonly string[],
+  limits: RecordLimits,
+): Array<[string, string]> {
+  const headers: Array<[string, string]> = [
+    ["restate.subscription.id", id],
+    ["kafka.topic", topic],
+    ["kafka.partition", String(record.partition)],
+    ["kafka.offset", String(record.offset)],
+    ["kafka.timestamp", String(record.timestamp)],
+  ];
+  if (record.key !== null && record.key.length <= limits.keyBytesMax)
+    headers.push(["kafka.key", Buffer.from(record.key).toString("base64url")]);
+  if (record.value === null) headers.push(["kafka.tombstone", "true"]);
+  const own = recordHeaders(record, headerNames);
+  const bytes = own.reduce(
+    (sum, [name, value]) => sum + Buffer.byteLength(name) + Buffer.byteLength(value),
+    0,
+  );
+  if (bytes > HEADER_BYTES_MAX)
+    throw unreadable(
+      `The headers that holdfast.headers selects have ${bytes} bytes, which exceeds the limit of ${HEADER_BYTES_MAX}`,
+    );
+  return [...headers, ...own];
+}
+
+/** A value that exceeds a limit does not count, because the limits protect the handler's process from parsing it. */
+function isInvalidValue(error: unknown): error is HoldfastError {
+  if (!(error instanceof HoldfastError)) return false;
+  return (
+    error.code === "input-invalid" || (error.code === "body-invalid-json" && !("limit" in error.details))
+  );
 }
 
 function keyOf({ key: bytes }: KafkaRecord, service: string, bytesMax: number): string {

@@ -41,8 +41,10 @@ export function clusterInfo(name: string, { properties, createdAt }: StoredClust
   return { name, properties: shownProperties(properties), created_at: iso(createdAt), info };
 }
 
-export function failureText({ topic, partition, offset, message }: RecordFailure): string {
-  return `Topic ${topic}, partition ${partition}, offset ${offset}: ${message}`;
+export function failureText({ topic, partition, offset, message, invocationId }: RecordFailure): string {
+  const kept =
+    invocationId === undefined ? "" : ` (kept as invocation ${invocationId}, which can be restarted)`;
+  return `Topic ${topic}, partition ${partition}, offset ${offset}: ${message}${kept}`;
 }
 
 function partitionsOf(tables: Tables, { id, reader }: Running): SubscriptionDetail["partitions"] {
@@ -61,7 +63,8 @@ function partitionsOf(tables: Tables, { id, reader }: Running): SubscriptionDeta
 
 export function subscriptionInfo(tables: Tables, running: Running): SubscriptionInfo {
   const { id, subscription, reader } = running;
-  const { stall, ends } = reader;
+  const { ends } = reader;
+  const [stall] = reader.stalls;
   const failure = progressOf(id).failures.get(tables, NEWEST);
   const resolved = [
     reader.lastError && { at: iso(reader.lastError.at), message: reader.lastError.message },
@@ -87,13 +90,19 @@ export function subscriptionInfo(tables: Tables, running: Running): Subscription
 }
 
 export function subscriptionDetail(tables: Tables, running: Running): SubscriptionDetail {
-  const stored = progressOf(running.id).failures;
+  const { failures: stored, skipped, positions } = progressOf(running.id);
   const failures = stored
     .names(tables)
     .flatMap((name) => (name === NEWEST ? [] : (stored.get(tables, name) ?? [])))
     .toSorted((a, b) => b.number - a.number)
     .map(({ number: _number, ...failure }) => failure);
-  return { ...subscriptionInfo(tables, running), partitions: partitionsOf(tables, running), failures };
+  const partitions = partitionsOf(tables, running).map((each) => {
+    const range = skipped.get(tables, each.partition);
+    if (range === undefined || range.topicId !== positions.get(tables, each.partition)?.topicId) return each;
+    const { topicId: _topicId, ...rest } = range;
+    return Object.assign(each, { skipped: rest });
+  });
+  return { ...subscriptionInfo(tables, running), partitions, failures };
 }
 
 export type KafkaProblem = HealthInfo["problems"][number];
@@ -105,15 +114,27 @@ export function problemsOf(
 ): KafkaProblem[] {
   const name = `Subscription ${id} (${sourceOf(subscription)})`;
   const isLong = (stall: Stall | undefined): stall is Stall =>
-    stall !== undefined && now - stall.since >= REPORTED_AFTER_MS[stall.status];
-  const { stall, commitStall } = reader;
+    stall !== undefined && (stall.observedAt ?? now) - stall.since >= REPORTED_AFTER_MS[stall.status];
+  // The brief waits of busy partitions must not hide a partition that has stopped.
+  const stall = reader.stalls.find(isLong);
+  const { commitStall } = reader;
   const problems: KafkaProblem[] = [];
-  if (isLong(stall)) {
-    const message = `${name} has not read records for ${formatDuration(now - stall.since, 1)}: ${stall.message}. It resumes automatically once this is resolved`;
+  if (stall !== undefined) {
+    const unread = stall.isPartial === true ? "some of its partitions" : "records";
+    const message = `${name} has not read ${unread} for ${formatDuration(now - stall.since, 1)}: ${stall.message}. It resumes automatically once this is resolved`;
     problems.push({ code: `subscription-${stall.status}`, subscription: id, message });
   } else if (isLong(commitStall)) {
     const message = `${name} is reading records, but its consumer group shows old offsets. Check that no other consumer uses the group, and that the group is authorized. ${commitStall.message}`;
     problems.push({ code: "subscription-commit-fails", subscription: id, message });
+  }
+  const other = reader.groupWatch.otherSubscription(now);
+  if (other !== undefined) {
+    const actor =
+      other === id
+        ? "a copy of this installation"
+        : `subscription ${other}, probably in another installation,`;
+    const message = `${name} shares the group ${reader.groupId}: ${actor} also commits offsets, so every record is delivered twice. Delete one of the two subscriptions`;
+    problems.push({ code: "subscription-group-shared", subscription: id, message });
   }
   const failure = progressOf(id).failures.get(tables, NEWEST);
   if (failure !== undefined && now - Date.parse(failure.at) < FAILURE_REPORTED_MS) {

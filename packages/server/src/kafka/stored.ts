@@ -77,6 +77,13 @@ type Handover = { readonly start: Start; readonly deletedAt: number; readonly si
 
 /** `next` is the next offset to read, as a decimal string. It is valid only for the topic with this ID. */
 type Position = { readonly topicId: string; readonly next: string };
+/** The records of one partition that started no invocation. The offsets are decimal strings of the topic with this ID. */
+type Skipped = {
+  readonly topicId: string;
+  readonly count: number;
+  readonly firstOffset: string;
+  readonly lastOffset: string;
+};
 /** `number` counts the failures of the subscription, starting at 1. */
 export type StoredFailure = RecordFailure & { readonly number: number };
 
@@ -89,6 +96,7 @@ const START_SHAPE = object<Start>({
   origin: optional(object<TopicOffsets>({ topicId: string, offsets: array(string) })),
 });
 const POSITION = object<Position>({ topicId: string, next: string });
+const SKIPPED = object<Skipped>({ topicId: string, count: number, firstOffset: string, lastOffset: string });
 const FAILURE = object<StoredFailure>({
   number,
   topic: string,
@@ -96,6 +104,7 @@ const FAILURE = object<StoredFailure>({
   offset: string,
   at: string,
   message: string,
+  invocationId: optional(string),
 });
 
 export const CLUSTERS: DocumentSet<StoredCluster> = new DocumentSet(
@@ -135,8 +144,10 @@ export type Progress = {
   readonly start: DocumentSet<Start>;
   /** By partition. */
   readonly positions: DocumentSet<Position>;
+  /** By partition. */
+  readonly skipped: DocumentSet<Skipped>;
   readonly failures: DocumentSet<StoredFailure>;
-  /** The latest invocation of each group of keys, for `holdfast.ordered`. */
+  /** For each group of keys, the invocation that the next record must wait for. */
   readonly lanes: DocumentSet<{ readonly id: string }>;
 };
 
@@ -150,6 +161,7 @@ export function progressOf(id: string): Progress {
   return {
     start: new DocumentSet(prefix, "Kafka start", START_SHAPE),
     positions: new DocumentSet(`${prefix}position/`, "Kafka position", POSITION),
+    skipped: new DocumentSet(`${prefix}skipped/`, "range of skipped Kafka records", SKIPPED),
     failures: new DocumentSet(`${prefix}failure/`, "Kafka failure", FAILURE),
     lanes: new DocumentSet(`${prefix}lane/`, "Kafka lane", object<{ id: string }>({ id: string })),
   };

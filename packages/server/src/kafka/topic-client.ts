@@ -1,52 +1,46 @@
 /**
- * The connections of one subscription to its topic. This is the only file that calls the Kafka client.
+ * The connections of one subscription to its topic. It uses only the Kafka client's connections and codecs, because the
+ * client's consumer fails for a whole topic if one partition fails. All request versions exist since Kafka 3.1.
  *
  * The client reads all partitions at offsets that the caller chooses, and never joins a consumer group. The log already
  * guarantees a single reader, so group membership would only add rebalances and delay a failover.
  */
 
 import { HoldfastError, type KafkaProperties } from "@holdfast/protocol";
-import type { Connection, Consumer, RecordsBatch } from "@platformatic/kafka";
+import type * as KafkaClient from "@platformatic/kafka";
 
 import { credentialsOf } from "./credentials.ts";
+import { decodePartition, parseFetchResponse, type RawPartition } from "./fetch-response.ts";
+import { firstResponse } from "./first-response.ts";
 import { connectionOf } from "./properties.ts";
+import type { FetchedPartition } from "./records.ts";
 
-export type KafkaRecord = {
-  readonly partition: number;
-  readonly offset: bigint;
-  /** In epoch milliseconds. */
-  readonly timestamp: bigint;
-  readonly key: Uint8Array | null;
-  readonly value: Uint8Array | null;
-};
-
-type FetchedPartition = {
-  readonly partition: number;
-  readonly records: Iterable<KafkaRecord>;
-  /** The offset after the last batch. It also skips transaction markers, aborted records and compacted records. */
-  readonly next: bigint;
-};
-
-/** "out-of-range" means that one of the requested offsets does not exist. */
-export type Fetched = readonly FetchedPartition[] | "out-of-range";
-
-/** `id` changes if the topic is recreated. `leaders` has the node ID of each partition's leader. */
+/** `id` changes if the topic is recreated. `leaders` has the node ID of each partition's leader, or -1 if it has none. */
 export type TopicLayout = { readonly id: string; readonly leaders: readonly number[] };
 
 /** A group's offset for one partition. It is -1 if the group has none. */
 export type Commit = { readonly offset: bigint; readonly metadata: string | null };
 
+/** A time in epoch milliseconds selects the first offset at or after that time, or -1 if there is none. */
+type OffsetQuery = "earliest" | "latest" | number;
+
+export class UnknownTopicError extends Error {
+  constructor(topic: string) {
+    super(`Unknown topic ${topic}`);
+  }
+}
+
 /** The limits of a response, before decompression. A broker exceeds them if the first batch alone is larger. */
 const [FETCH_BYTES_MAX, PARTITION_BYTES_MAX] = [1024 * 1024, 256 * 1024];
 const FETCH_WAIT_MS = 500;
 const REQUEST_MS = 15_000;
-/** Bits of a record batch's attributes. */
-const [HAS_APPEND_TIME, IS_CONTROL] = [0x08, 0x20];
+/** How long a broker may stay silent before another one is also asked. A request can wait for a fetch on its connection. */
+const NEXT_BROKER_MS = 2 * FETCH_WAIT_MS;
 /** The special timestamps of the ListOffsets request. */
 const [EARLIEST, LATEST] = [-2n, -1n];
-
 /** The key type of the FindCoordinator request. */
 const GROUP = 0;
+const UNKNOWN_TOPIC_OR_PARTITION = 3;
 
 /** Rejects with `config-invalid` if the optional dependency is missing. */
 export async function requireKafkaClient(): Promise<void> {
@@ -54,7 +48,7 @@ export async function requireKafkaClient(): Promise<void> {
 }
 
 /** Not exported, because the published type declarations must not refer to the optional dependency. */
-async function loadKafka(): Promise<typeof import("@platformatic/kafka")> {
+async function loadKafka(): Promise<typeof KafkaClient> {
   // Keep the import inside `try`. Otherwise bundlers fail on every program that uses `Holdfast.open` without this optional
   // dependency.
   try {
@@ -70,59 +64,105 @@ async function loadKafka(): Promise<typeof import("@platformatic/kafka")> {
 }
 
 export class TopicClient {
-  readonly #consumer: Consumer;
+  readonly #kafka: typeof KafkaClient;
+  readonly #pool: KafkaClient.ConnectionPool;
   readonly #topic: string;
+  readonly #groupId: string;
+  readonly #isolationLevel: number;
+  /** The bootstrap addresses and the discovered brokers. The address that responded last comes first. */
+  #addresses: readonly KafkaClient.Broker[];
+  /** By node ID, as of the last call of `layout`. */
+  #brokers: ReadonlyMap<number, KafkaClient.Broker> = new Map();
 
-  private constructor(consumer: Consumer, topic: string) {
-    this.#consumer = consumer;
+  private constructor(
+    kafka: typeof KafkaClient,
+    pool: KafkaClient.ConnectionPool,
+    { topic, groupId, properties }: { topic: string; groupId: string; properties: KafkaProperties },
+  ) {
+    this.#kafka = kafka;
+    this.#pool = pool;
     this.#topic = topic;
+    this.#groupId = groupId;
+    this.#isolationLevel = properties["isolation.level"]?.toLowerCase() === "read_uncommitted" ? 0 : 1;
+    this.#addresses = connectionOf(properties).brokers.map((address) => kafka.parseBroker(address));
   }
 
-  /** Does not contact a broker. No request is retried, so the caller must open a new client after an error. */
+  /** Does not contact a broker. Call `layout` before any other method. */
   static async open(topic: string, groupId: string, properties: KafkaProperties): Promise<TopicClient> {
-    const consumer = new (await loadKafka()).Consumer({
-      clientId: properties["client.id"] ?? "holdfast",
-      groupId,
-      bootstrapBrokers: connectionOf(properties).brokers,
-      isolationLevel: properties["isolation.level"]?.toLowerCase() === "read_uncommitted" ? 0 : 1,
-      retries: 0,
-      requestTimeout: REQUEST_MS,
-      ...(await credentialsOf(properties)),
-    });
-    consumer.topics.track(topic);
-    return new TopicClient(consumer, topic);
+    const kafka = await loadKafka();
+    const options = { requestTimeout: REQUEST_MS, ...(await credentialsOf(properties)) };
+    const pool = new kafka.ConnectionPool(properties["client.id"] ?? "holdfast", options);
+    return new TopicClient(kafka, pool, { topic, groupId, properties });
   }
 
+  /** Rejects with `UnknownTopicError` if a broker reports that the topic does not exist. */
   async layout(): Promise<TopicLayout> {
-    const { topics } = await this.#consumer.metadata({ topics: [this.#topic], forceUpdate: true });
-    const topic = topics.get(this.#topic);
-    if (topic === undefined) throw new Error(`The topic ${this.#topic} is internal and cannot be read`);
-    return { id: topic.id, leaders: topic.partitions.map(({ leader }) => leader) };
-  }
-
-  /** Returns true if `layout` rejected with this error because the broker reported the topic as unknown. */
-  async isUnknownTopic(error: unknown): Promise<boolean> {
-    // The client replaces the broker's error code with one that it also uses for misconfigured connections.
-    if ((error as NodeJS.ErrnoException | undefined)?.code !== "PLT_KFK_USER") return false;
-    return await this.#consumer.listApis().then(
-      () => true,
-      () => false,
+    const { brokers, topics } = await this.#askAnyBroker((connection) =>
+      this.#withPartialErrors(this.#kafka.metadataV12.api.async(connection, [this.#topic], false, false)),
     );
+    const [topic] = topics;
+    if (topic === undefined || topic.errorCode === UNKNOWN_TOPIC_OR_PARTITION)
+      throw new UnknownTopicError(this.#topic);
+    if (topic.errorCode !== 0) throw new this.#kafka.ProtocolError(topic.errorCode);
+    if (topic.isInternal) throw new Error(`The topic ${this.#topic} is internal and cannot be read`);
+    this.#brokers = new Map(brokers.map(({ nodeId, host, port }) => [nodeId, { host, port }]));
+    this.#addresses = distinct([...this.#addresses, ...this.#brokers.values()]);
+    const partitions = topic.partitions.toSorted((a, b) => a.partitionIndex - b.partitionIndex);
+    return { id: topic.topicId, leaders: partitions.map(({ leaderId }) => leaderId) };
   }
 
-  /** Returns an offset for each partition. For a time, it is the first offset at or after that time, or -1 if there is none. */
-  async offsets(at: "earliest" | "latest" | number): Promise<readonly bigint[]> {
+  /** Returns an offset for each partition. Rejects if any partition is unavailable. */
+  async offsets(layout: TopicLayout, at: OffsetQuery): Promise<readonly bigint[]> {
+    const found = await this.#listOffsets(layout, at, [...layout.leaders.keys()]);
+    return layout.leaders.map((_, partition) => {
+      const offset = found.get(partition);
+      if (typeof offset === "bigint") return offset;
+      throw new Error(`Partition ${partition}: ${describeError(offset)}`);
+    });
+  }
+
+  /** Returns the offsets of those `partitions` that are available. */
+  async availableOffsets(
+    layout: TopicLayout,
+    at: OffsetQuery,
+    partitions: readonly number[],
+  ): Promise<ReadonlyMap<number, bigint>> {
+    const found = [...(await this.#listOffsets(layout, at, partitions))];
+    return new Map(found.filter((entry): entry is [number, bigint] => typeof entry[1] === "bigint"));
+  }
+
+  /** Returns an offset or an error for each partition. */
+  async #listOffsets(
+    { leaders }: TopicLayout,
+    at: OffsetQuery,
+    indexes: readonly number[],
+  ): Promise<Map<number, unknown>> {
     const timestamp = at === "earliest" ? EARLIEST : at === "latest" ? LATEST : BigInt(at);
-    return (await this.#consumer.listOffsets({ topics: [this.#topic], timestamp })).get(this.#topic) ?? [];
+    const { listOffsetsV7, ProtocolError } = this.#kafka;
+    const found = new Map<number, unknown>();
+    const ask = async ([node, own]: [number | undefined, number[]]): Promise<void> => {
+      const partitions = own.map((partitionIndex) => ({ partitionIndex, currentLeaderEpoch: -1, timestamp }));
+      try {
+        const request = [{ name: this.#topic, partitions }];
+        const { topics } = await this.#withPartialErrors(
+          listOffsetsV7.api.async(await this.#leader(node), -1, this.#isolationLevel, request),
+        );
+        for (const { partitionIndex, errorCode, offset } of topics[0]?.partitions ?? [])
+          found.set(partitionIndex, errorCode === 0 ? offset : new ProtocolError(errorCode));
+      } catch (error) {
+        for (const partition of own) found.set(partition, error);
+      }
+    };
+    await Promise.all([...Map.groupBy(indexes, (partition) => leaders[partition])].map(ask));
+    return found;
   }
 
-  /** Returns the group's offset for each partition. The consumer's own methods for commits do not support metadata. */
+  /** Returns the group's offset for each partition. */
   async committed(layout: TopicLayout): Promise<readonly Commit[]> {
     const partitionIndexes = [...layout.leaders.keys()];
     const topics = [{ name: this.#topic, partitionIndexes }];
-    const request = [{ groupId: this.#consumer.groupId, memberEpoch: -1, topics }];
-    const { offsetFetchV8 } = await loadKafka();
-    const { groups } = await offsetFetchV8.api.async(await this.#coordinator(layout), request, false);
+    const request = [{ groupId: this.#groupId, memberEpoch: -1, topics }];
+    const { groups } = await this.#kafka.offsetFetchV8.api.async(await this.#coordinator(), request, false);
     const found = new Map(groups[0]?.topics[0]?.partitions.map((each) => [each.partitionIndex, each]));
     return partitionIndexes.map((partition) => {
       const { committedOffset = -1n, metadata = null } = found.get(partition) ?? {};
@@ -130,7 +170,7 @@ export class TopicClient {
     });
   }
 
-  async commit(layout: TopicLayout, commits: readonly Commit[]): Promise<void> {
+  async commit(commits: readonly Commit[]): Promise<void> {
     const partitions = commits.map(({ offset, metadata }, partitionIndex) => ({
       partitionIndex,
       committedOffset: offset,
@@ -138,73 +178,95 @@ export class TopicClient {
       committedMetadata: metadata,
     }));
     const topics = [{ name: this.#topic, partitions }];
-    const { offsetCommitV8 } = await loadKafka();
+    const coordinator = await this.#coordinator();
     // Kafka accepts the generation -1 and an empty member ID from a client that is not a member of the group.
-    await offsetCommitV8.api.async(
-      await this.#coordinator(layout),
-      this.#consumer.groupId,
-      -1,
-      "",
-      null,
-      topics,
-    );
+    await this.#kafka.offsetCommitV8.api.async(coordinator, this.#groupId, -1, "", null, topics);
   }
 
-  /** Asks a broker for every request, because the group can move to another coordinator at any time. */
-  async #coordinator({ leaders }: TopicLayout): Promise<Connection> {
-    const { findCoordinatorV4 } = await loadKafka();
-    const broker = await this.#connection(leaders.find((node) => node >= 0));
-    const { coordinators } = await findCoordinatorV4.api.async(broker, GROUP, [this.#consumer.groupId]);
-    return await this.#connection(coordinators[0]?.nodeId);
-  }
-
-  async #connection(node = -1): Promise<Connection> {
-    const connection = (await this.#consumer.connectToBrokers([node])).get(node);
-    if (connection === undefined) throw new Error("The broker of the topic or of the group is not available");
-    return connection;
-  }
-
-  /** Fetches from the partitions that `node` leads. */
-  async fetch({ id, leaders }: TopicLayout, node: number, offsets: readonly bigint[]): Promise<Fetched> {
+  /**
+   * Fetches partitions that `node` leads, each at its offset. The broker fills its response in the order of `offsets`. Never
+   * rejects: if the request fails, every partition has the error.
+   */
+  async fetch(
+    { id }: TopicLayout,
+    node: number,
+    offsets: ReadonlyMap<number, bigint>,
+  ): Promise<FetchedPartition[]> {
+    const kafka = this.#kafka;
     const common = { currentLeaderEpoch: -1, lastFetchedEpoch: -1, partitionMaxBytes: PARTITION_BYTES_MAX };
-    const partitions = offsets.flatMap((fetchOffset, partition) =>
-      leaders[partition] === node ? [{ ...common, partition, fetchOffset }] : [],
+    const partitions = [...offsets].map(([partition, fetchOffset]) => ({
+      ...common,
+      partition,
+      fetchOffset,
+    }));
+    const { api, createRequest } = kafka.fetchV13;
+    const topics = [{ topicId: id, partitions }];
+    // The session ID 0 and the epoch -1 request no fetch session.
+    const fetch = kafka.createAPI<[], RawPartition[]>(
+      api.key,
+      api.version,
+      () => createRequest(FETCH_WAIT_MS, 1, FETCH_BYTES_MAX, this.#isolationLevel, 0, -1, topics, [], ""),
+      (_correlationId, _key, _version, reader) => parseFetchResponse(kafka, reader),
     );
-    const request = { node, maxBytes: FETCH_BYTES_MAX, maxWaitTime: FETCH_WAIT_MS };
     try {
-      const { responses } = await this.#consumer.fetch({ ...request, topics: [{ topicId: id, partitions }] });
-      return (responses[0]?.partitions ?? []).flatMap(({ partitionIndex: partition, records: batches }) => {
-        const last = batches?.at(-1);
-        if (last === undefined) return [];
-        const records = recordsOf(batches ?? [], partition, offsets[partition] ?? 0n);
-        return [{ partition, records, next: last.firstOffset + BigInt(last.lastOffsetDelta) + 1n }];
+      const response = await fetch.async(await this.#leader(node));
+      const first = response.find(({ batches }) => batches.length > 0);
+      return response.flatMap((raw) => {
+        const from = offsets.get(raw.partition);
+        return from === undefined ? [] : [decodePartition(kafka, raw, from, raw === first)];
       });
-    } catch (error) {
-      if (causesOf(error).some(({ apiId }) => apiId === "OFFSET_OUT_OF_RANGE")) return "out-of-range";
-      throw error;
+    } catch (cause) {
+      const error = new Error(describeError(cause));
+      return [...offsets].map(([partition, next]) => ({ partition, records: [], next, error }));
     }
   }
 
   /** Closes the connections, which rejects the requests that are in flight. */
   async close(): Promise<void> {
-    await this.#consumer.close().catch(() => undefined);
+    await this.#pool.close().catch(() => undefined);
+  }
+
+  /** Asks a broker for every request, because the group can move to another coordinator at any time. */
+  async #coordinator(): Promise<KafkaClient.Connection> {
+    const { coordinators } = await this.#askAnyBroker((connection) =>
+      this.#withPartialErrors(this.#kafka.findCoordinatorV4.api.async(connection, GROUP, [this.#groupId])),
+    );
+    const [found] = coordinators;
+    if (found?.errorCode !== 0) throw new this.#kafka.ProtocolError(found?.errorCode ?? -1);
+    return await this.#pool.get({ host: found.host, port: found.port });
+  }
+
+  async #leader(node = -1): Promise<KafkaClient.Connection> {
+    const broker = this.#brokers.get(node);
+    if (broker === undefined) throw new Error("The partition has no leader");
+    return await this.#pool.get(broker);
+  }
+
+  async #askAnyBroker<T>(request: (connection: KafkaClient.Connection) => Promise<T>): Promise<T> {
+    const { candidate, result } = await firstResponse(this.#addresses, NEXT_BROKER_MS, async (address) =>
+      request(await this.#pool.get(address)),
+    );
+    this.#addresses = distinct([candidate, ...this.#addresses]);
+    return result;
+  }
+
+  /** Resolves with a response even if some of its items have error codes, which the caller must check. */
+  async #withPartialErrors<T>(response: Promise<T>): Promise<T> {
+    try {
+      return await response;
+    } catch (error) {
+      if (error instanceof this.#kafka.ResponseError) return error["response"] as T;
+      throw error;
+    }
   }
 }
 
-/** A broker returns whole batches, so the first batch can start before the requested offset. */
-function* recordsOf(
-  batches: readonly RecordsBatch[],
-  partition: number,
-  from: bigint,
-): Iterable<KafkaRecord> {
-  for (const { attributes, records, firstOffset, firstTimestamp, maxTimestamp } of batches) {
-    if ((attributes & IS_CONTROL) !== 0) continue;
-    for (const { offsetDelta, timestampDelta, key, value } of records) {
-      const offset = firstOffset + BigInt(offsetDelta);
-      const timestamp = (attributes & HAS_APPEND_TIME) === 0 ? firstTimestamp + timestampDelta : maxTimestamp;
-      if (offset >= from) yield { partition, offset, timestamp, key, value };
-    }
-  }
+function distinct(addresses: readonly KafkaClient.Broker[]): KafkaClient.Broker[] {
+  return [...new Map(addresses.map((each) => [`${each.host}:${each.port}`, each])).values()];
+}
+
+export function isOutOfRange(error: Error): boolean {
+  return causesOf(error).some(({ apiId }) => apiId === "OFFSET_OUT_OF_RANGE");
 }
 
 type Cause = Error & { readonly apiId?: string };

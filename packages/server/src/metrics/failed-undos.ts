@@ -3,8 +3,8 @@
  * retention could remove them before a search finds them.
  */
 
-import { newestFailure, type Invocation } from "@holdfast/engine";
-import { isUndoName, shortText, UNDO_PREFIX, type Tags } from "@holdfast/protocol";
+import { isUndoOf, newestFailure, type Invocation } from "@holdfast/engine";
+import { shortText, skippedUndosOf, UNDO_PREFIX, type Tags } from "@holdfast/protocol";
 
 /** The SDK lists the failed undo steps under this key in the metadata of the invocation's failure. */
 export const NOT_UNDONE = "holdfast.not-undone";
@@ -12,15 +12,19 @@ export const NOT_UNDONE = "holdfast.not-undone";
 export const FAILED_UNDOS_MAX = 200;
 const CAUSE_LENGTH_MAX = 400;
 
+/** "failed-undo": an undo step or cleanup failed. "skipped-undo": a step with an unknown outcome was not undone. */
+export type UndoProblem = "failed-undo" | "skipped-undo";
+
 export type FailedUndo = {
   readonly id: string;
   readonly at: number;
-  /** "STEP: ERROR", one line for each step. */
+  /** "STEP: ERROR", one line for each step. For skipped undos, the names of the steps. */
   readonly cause: string;
   readonly tags: Tags | undefined;
 };
 
 export type HandlerUndos = {
+  readonly problem: UndoProblem;
   readonly service: string;
   readonly handler: string;
   readonly listed: FailedUndo[];
@@ -31,14 +35,25 @@ export type HandlerUndos = {
 export class FailedUndos {
   #byHandler = new Map<string, HandlerUndos>();
 
-  /** Records a failed undo. Ignores invocations that have no failed undo step or are already listed. */
+  /** Records failed and skipped undos. Ignores invocations that have neither or are already listed. */
   note(row: Readonly<Invocation>): void {
-    const cause = causeOf(row);
+    this.#add("failed-undo", row, causeOf(row));
+    this.#add("skipped-undo", row, skippedCauseOf(row));
+  }
+
+  #add(problem: UndoProblem, row: Readonly<Invocation>, cause: string | undefined): void {
     if (cause === undefined) return;
     const { id, completedAt: at, extras, target } = row;
     const { service, handler } = target;
-    const key = `${service}/${handler}`;
-    const undos = this.#byHandler.get(key) ?? { service, handler, listed: [], unlisted: 0, lastAt: 0 };
+    const key = `${problem} ${service}/${handler}`;
+    const undos = this.#byHandler.get(key) ?? {
+      problem,
+      service,
+      handler,
+      listed: [],
+      unlisted: 0,
+      lastAt: 0,
+    };
     this.#byHandler.set(key, undos);
     if (undos.listed.some((one) => one.id === id)) return;
     undos.lastAt = Math.max(undos.lastAt, at);
@@ -53,11 +68,21 @@ export class FailedUndos {
   }
 }
 
+export function skippedStepsOf({ result }: Readonly<Invocation>): readonly string[] {
+  return result?.kind === "failure" ? skippedUndosOf(result.failure) : [];
+}
+
+export function skippedCauseOf(row: Readonly<Invocation>): string | undefined {
+  const names = skippedStepsOf(row);
+  if (names.length === 0) return undefined;
+  return `${names.length === 1 ? "step" : "steps"} ${names.join(", ")} may have taken effect`;
+}
+
 function causeOf(row: Readonly<Invocation>): string | undefined {
   if (row.result?.kind !== "failure") return undefined;
   const listed = row.result.failure.metadata?.findLast(([key]) => key === NOT_UNDONE)?.[1];
   if (listed !== undefined) return listed;
   // An operator or `whenExhausted: "kill"` ended the invocation while an undo step was failing.
   const { relatedCommandName: step = "", message = "" } = newestFailure(row) ?? {};
-  return isUndoName(step) ? `${step.slice(UNDO_PREFIX.length)}: ${message}` : undefined;
+  return isUndoOf(row, step) ? `${step.slice(UNDO_PREFIX.length)}: ${message}` : undefined;
 }

@@ -218,6 +218,18 @@ const callers = {
     meaning: "Number of requests that the ingress rejected, by error code",
     advice: "Look up the code in the [error reference](../errors.md)",
   },
+  holdfast_webhook_queue_deliveries: {
+    kind: "gauge",
+    labels: ["status"],
+    meaning:
+      "Number of webhook deliveries in the queue that are `waiting` for verification or were `rejected`",
+    advice: "Run `holdfast webhook-queue list` for the reasons. See [Webhooks](../guides/webhooks.md)",
+  },
+  holdfast_webhook_queue_bytes: {
+    kind: "gauge",
+    meaning: "Size of the deliveries in the webhook queue",
+    advice: "At `ingress.webhookQueueBytesMax`, further deliveries that cannot be verified are rejected",
+  },
   holdfast_ingress_connections: {
     kind: "gauge",
     meaning: "Number of open connections to the ingress",
@@ -259,7 +271,14 @@ const storage = {
     kind: "gauge",
     meaning: "Size of the retained completed invocations",
     advice:
-      "When the size reaches `retention.diskBudgetBytes`, the oldest invocations are removed before their retention period ends",
+      "When this size and `holdfast_data_bytes` reach `retention.diskBudgetBytes`, the oldest invocations and streams are removed early",
+  },
+  holdfast_data_bytes: {
+    kind: "gauge",
+    labels: ["kind"],
+    meaning: "Size of the stored `state`, `lists`, `streams` and `events`",
+    advice:
+      "Of these, the disk budget deletes only streams that use the default retention. Delete other data that you no longer need",
   },
   holdfast_retention_budget_bytes: {
     kind: "gauge",

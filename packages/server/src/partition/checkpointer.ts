@@ -82,6 +82,8 @@ export class Checkpointer {
   readonly #deps: CheckpointerDeps;
   #position: number;
   #bytesSince = 0;
+  /** The logged bytes that the running checkpoint covers. */
+  #coveredBytes = 0;
   /** The number of consecutive empty batches. */
   #emptyBatches = 0;
   #running: Promise<boolean> | undefined;
@@ -124,6 +126,11 @@ export class Checkpointer {
   /** The number of bytes logged since the latest checkpoint started. */
   get pendingBytes(): number {
     return this.#bytesSince;
+  }
+
+  /** The number of logged bytes that no durable checkpoint covers. */
+  get uncommittedBytes(): number {
+    return this.#coveredBytes + this.#bytesSince;
   }
 
   /** True if the store is falling behind. Proposals that can wait should do so until `onCaughtUp` is called. */
@@ -189,6 +196,7 @@ export class Checkpointer {
     const position = closeBatch();
     if (position <= this.#position) return true;
     tables.freeze();
+    this.#coveredBytes = this.#bytesSince;
     this.#bytesSince = 0;
     const begun = this.#deps.clock.elapsed();
     this.#coveredAt = this.#changedAt;
@@ -197,6 +205,7 @@ export class Checkpointer {
     if (!(await whenDurable(position))) return false;
     if (!(await this.#commit(this.#writes(position), position))) return false;
     this.#position = position;
+    this.#coveredBytes = 0;
     this.#coveredAt = undefined;
     this.durations.add(this.#deps.clock.elapsed() - begun);
     while (!tables.thaw(THAW_ROWS)) await this.#turn();

@@ -14,25 +14,24 @@ import {
   Tables,
   type DocumentChange,
   type Effect,
-  type FoldSettings,
   type LogRecord,
   type Outcome,
   type RecordBody,
   type SendMessagesEffect,
 } from "@holdfast/engine";
 import { HoldfastError, type Result } from "@holdfast/protocol";
-import { rowSource, type CheckpointStore, type LogBatch, type PartitionLog } from "@holdfast/storage";
+import { rowSource, type LogBatch } from "@holdfast/storage";
 
-import type { Clock } from "../base/clock.ts";
 import { HandlerMeters } from "../metrics/handler-meters.ts";
 import { sample, type Sample } from "../metrics/sample.ts";
 import { Batcher, type Batch, type Urgency } from "./batcher.ts";
-import { Checkpointer, type CheckpointThresholds } from "./checkpointer.ts";
+import { Checkpointer } from "./checkpointer.ts";
 import { Completions, type CompletionListener } from "./completions.ts";
-import type { CrashRules } from "./crash-suspects.ts";
+import { DiskReserve } from "./disk-reserve.ts";
 import { DurabilityWaits } from "./durability-waits.ts";
 import { EngineClock } from "./engine-clock.ts";
 import { HeldProposals } from "./held-proposals.ts";
+import type { ProcessorOptions } from "./processor-options.ts";
 import { asError, outcomeUnknown, unrecordable } from "./proposal-errors.ts";
 import { restartAttempts, runningInvocations } from "./running-invocations.ts";
 import { schedulingOf } from "./scheduling.ts";
@@ -54,28 +53,6 @@ export interface AttemptEffects {
 /** Creates the records for timers that are due. Schedule timers need a calendar for this. */
 type RecordsOfTimers = (keys: readonly string[]) => readonly RecordBody[];
 
-export type ProcessorOptions = {
-  readonly clock: Clock;
-  readonly log: PartitionLog;
-  readonly store: CheckpointStore;
-  readonly settings: FoldSettings;
-  readonly checkpoints: CheckpointThresholds;
-  /** A batch is closed early when it reaches this size. */
-  readonly batchBytesMax: number;
-  /** External proposals are rejected while more than this many bytes are accepted but not yet durable. */
-  readonly pendingBytesMax: number;
-  /** How to treat invocations that may have crashed the previous process. */
-  readonly afterCrash: CrashRules;
-  /** The number of timers kept in memory. */
-  readonly timerWindow?: number;
-  /** Callers that were already waiting before this partition was opened. Defaults to none. */
-  readonly completions?: Completions;
-  /** Called once if the partition cannot continue. The process must exit, or the embedding program must drop the engine. */
-  readonly onFailed: (reason: Error) => void;
-  /** Reports a problem that the engine handles automatically but that the operator should know about. */
-  readonly onWarning: (message: string) => void;
-};
-
 export type Recovery = {
   /** The number of log records that were replayed on top of the checkpoint. */
   readonly records: number;
@@ -94,6 +71,7 @@ export class PartitionProcessor {
   readonly #checkpointer: Checkpointer;
   readonly #timers: TimerService;
   readonly #held: HeldProposals;
+  readonly #reserve: DiskReserve;
   readonly streams: StreamWatchers = new StreamWatchers();
   onMessages: ((effects: readonly SendMessagesEffect[]) => void) | undefined;
   readonly #completions: Completions;
@@ -125,9 +103,12 @@ export class PartitionProcessor {
       clock: options.clock,
       log: options.log,
       batchBytesMax: options.batchBytesMax,
-      beforeClose: () => this.#attempts?.flush(),
+      beforeClose: () => (this.#reserve.holdsAttempts ? undefined : this.#attempts?.flush()),
       onDurable: (batch) => this.#onDurable(batch),
-      onClosed: (batch) => this.#checkpointer.noteBatch(batch.bytes),
+      onClosed: ({ bytes }) => {
+        this.#checkpointer.noteBatch(bytes);
+        this.#reserve.noteBatch(bytes);
+      },
       onFull: () => {
         this.#durableReads.refuseAll(new HoldfastError("disk-full"));
         // Closing does not wait for space, because records that are not durable were never acknowledged.
@@ -151,6 +132,13 @@ export class PartitionProcessor {
       onTrimFailed: (error) =>
         options.onWarning(`Could not trim the log, so it uses more space than needed: ${String(error)}`),
       onBroken: (reason) => this.#fail(reason),
+    });
+    this.#reserve = new DiskReserve({
+      clock: options.clock,
+      space: () => options.diskSpace?.(),
+      uncommittedBytes: () => this.#checkpointer.uncommittedBytes,
+      makeRoom: () => void this.#makeRoom(),
+      onResumed: () => this.#batcher.requestTurn(),
     });
     this.#held = new HeldProposals({
       thresholds: options.checkpoints,
@@ -257,7 +245,12 @@ export class PartitionProcessor {
   }
 
   get isFull(): boolean {
-    return this.#batcher.isFull;
+    return this.#batcher.isFull || this.#reserve.isReached;
+  }
+
+  /** True if a lack of space keeps the results of running steps from being recorded. */
+  get stallsAttempts(): boolean {
+    return this.#batcher.isFull || this.#reserve.holdsAttempts;
   }
 
   /** The error of the latest checkpoint, or undefined if it succeeded. */
@@ -311,7 +304,7 @@ export class PartitionProcessor {
 
   /** Proposes an external record. Rejects under overload, on a full disk and while closing. */
   propose(body: RecordBody, documents?: readonly DocumentChange[]): Promise<Outcome> {
-    const { refusal } = this;
+    const refusal = this.refusalOf(body);
     return refusal === undefined
       ? this.#proposeInternal(body, (done) => this.#held.take(body, done, "urgent", documents))
       : Promise.reject(refusal);
@@ -324,15 +317,15 @@ export class PartitionProcessor {
     urgency?: Urgency,
     documents?: readonly DocumentChange[],
   ): void {
-    const { refusal } = this;
+    const refusal = this.refusalOf(body);
     if (refusal !== undefined) throw refusal;
     this.#held.take(body, done, urgency, documents);
   }
 
-  /** The reason why external proposals are currently rejected, or undefined if they are accepted. */
-  get refusal(): HoldfastError | undefined {
+  /** Returns the reason why an external proposal would be rejected. Without a record, the result applies to new calls. */
+  refusalOf(body?: RecordBody): HoldfastError | undefined {
     if (this.#failure !== undefined || this.#closing) return new HoldfastError("shutting-down");
-    if (this.#batcher.isFull) return new HoldfastError("disk-full");
+    if (this.#batcher.isFull || this.#reserve.rejects(body)) return new HoldfastError("disk-full");
     const { pendingBytesMax, log } = this.#options;
     const { pendingBytes } = this.#batcher;
     // Reject if a shared log is slow, because another server may be the leader by now and could respond immediately.
@@ -355,6 +348,13 @@ export class PartitionProcessor {
     if (commitFailure === undefined || !isBehind) return undefined;
     const reason = `the checkpoint cannot be written (${commitFailure}), and the backlog of writes is full`;
     return new HoldfastError("overloaded", { reason });
+  }
+
+  /** Stores all deletions, and returns the space that the log and the store do not need. Never rejects. */
+  async #makeRoom(): Promise<void> {
+    if (this.#failure !== undefined || this.#checkpointer.commitFailure !== undefined) return;
+    this.#options.log.makeRoom?.();
+    if ((await this.#checkpointer.take()) && !this.#closing) this.#options.store.makeRoom?.();
   }
 
   #refuseHeld(): void {
@@ -548,6 +548,7 @@ export class PartitionProcessor {
     this.#failure = reason;
     this.#batcher.stop();
     this.#timers.close();
+    this.#reserve.close();
     this.#stopWaiting();
     for (const reject of this.#unanswered) reject(outcomeUnknown(reason));
     this.#unanswered.clear();
@@ -566,6 +567,7 @@ export class PartitionProcessor {
   abandon(): void {
     this.#closing = true;
     this.#timers.close();
+    this.#reserve.close();
     this.#held.drop();
     this.#batcher.stop();
     this.#stopWaiting();
@@ -576,6 +578,7 @@ export class PartitionProcessor {
   async close(): Promise<void> {
     this.#closing = true;
     this.#timers.close();
+    this.#reserve.close();
     this.#held.releaseAll();
     const { clock, log } = this.#options;
     // Do not wait long for a shared log. Unconfirmed records were never acknowledged, and another server may have taken

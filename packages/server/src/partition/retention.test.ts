@@ -64,7 +64,7 @@ describe("retention by time", () => {
     const retention = new Retention({
       clock,
       store,
-      budgetBytes: 0,
+      budget: { invocationBytesMax: () => Infinity, scanIfDue: async () => {}, close: () => {} },
       stepRows: 200,
       intervalMs: 1_000,
       expire: async (ids) => {

@@ -1,5 +1,6 @@
 /**
  * Removes completed invocations when their retention ends, and removes the oldest ones when they exceed the disk budget.
+ * For the budget, old successes are removed before failures, which an operator may still restart.
  * Like every state change, removal goes through the log. It runs in small steps, so that it does not delay other records.
  *
  * An outbox can hold a duplicate of an invocation for longer than the invocation's retention. With an outbox, an invocation
@@ -11,6 +12,7 @@ import type { Invocation, Outcome } from "@holdfast/engine";
 import { placeOf, type CheckpointStore, type InvocationPlace } from "@holdfast/storage";
 
 import type { Clock } from "../base/clock.ts";
+import type { DiskBudget } from "./disk-budget.ts";
 
 /** A step ends after this many bytes, because the state machine decodes all of the step's rows. */
 const STEP_BYTES = 4 * 1024 * 1024;
@@ -18,14 +20,15 @@ const STEP_BYTES = 4 * 1024 * 1024;
 const ROW_BYTES = 500;
 /** The maximum expected delay between selecting invocations and timestamping the record that expires them. */
 const PROPOSAL_MS = 1_000;
+/** A younger success is not preferred for removal, because its caller may still fetch the result or repeat the request. */
+const SUCCESS_AGE_MS_MIN = 3_600_000;
 /** The maximum size of `#lateCompletions`. If more invocations complete between two sweeps, the scan starts over. */
 const LATE_COMPLETIONS_MAX = 100_000;
 
 export type RetentionDeps = {
   readonly clock: Clock;
   readonly store: CheckpointStore;
-  /** The disk budget for completed invocations, or 0 for no budget. */
-  readonly budgetBytes: number;
+  readonly budget: Pick<DiskBudget, "invocationBytesMax" | "scanIfDue" | "close">;
   /** The maximum number of invocations that one step reads, and that one record removes. */
   readonly stepRows: number;
   /** The delay between sweeps. The steps of one sweep are only one tick apart. */
@@ -35,6 +38,8 @@ export type RetentionDeps = {
   readonly invocation: (id: string) => Readonly<Invocation> | undefined;
   readonly expire: (ids: readonly string[], budget: boolean) => Promise<Outcome>;
   readonly checkpoint: () => Promise<void>;
+  /** Runs at the end of each sweep, for data whose retention depends on the remaining invocations. */
+  readonly afterSweep?: () => Promise<void>;
 };
 
 type Candidate = { readonly id: string; readonly columns: { readonly size: number } };
@@ -55,6 +60,8 @@ export class Retention {
    * retention ends, except those that completed late. A new process starts at the beginning.
    */
   #budgetAfter: InvocationPlace | undefined;
+  /** The position of the scan for old successes. The main scan finds those that complete after this scan has passed them. */
+  #successesAfter: InvocationPlace | undefined;
   /** The scan includes only invocations that were created by this time. */
   #horizon = -Infinity;
   /** The invocations that completed after the scan may have passed their position. */
@@ -86,6 +93,7 @@ export class Retention {
 
   close(): void {
     this.#closed = true;
+    this.#deps.budget.close();
     this.#stopWaiting?.();
   }
 
@@ -102,8 +110,11 @@ export class Retention {
 
   /** Removes everything that may be removed now. */
   async #sweep(): Promise<void> {
+    // A scan can take minutes, so the sweep uses the result of the previous one.
+    void this.#deps.budget.scanIfDue();
     await this.#byTime();
     await this.#byBudget();
+    if (!this.#closed) await this.#deps.afterSweep?.();
   }
 
   async #byTime(): Promise<void> {
@@ -138,9 +149,8 @@ export class Retention {
   }
 
   async #byBudget(): Promise<void> {
-    const { store, budgetBytes, checkpoint, clock } = this.#deps;
-    const excess = (): number =>
-      this.#closed || budgetBytes === 0 ? 0 : store.completedBytes() - budgetBytes;
+    const { store, budget, checkpoint, clock } = this.#deps;
+    const excess = (): number => (this.#closed ? 0 : store.completedBytes() - budget.invocationBytesMax());
     if (!this.#hasCandidates || excess() <= 0) return;
     if (this.#lateCompletions.length + this.#passed.length >= LATE_COMPLETIONS_MAX) {
       this.#budgetAfter = undefined;
@@ -156,13 +166,41 @@ export class Retention {
       // After this checkpoint, each completed invocation up to the horizon is in the store or in `#lateCompletions`.
       await checkpoint();
       while (!isExhausted && excess() > 0) {
-        isExhausted = await this.#free(excess());
+        if (!(await this.#freeSuccesses(excess()))) isExhausted = await this.#free(excess());
         // Find out how much was freed. The estimate can be too high, because results that are still needed are kept.
         if (!this.#closed) await checkpoint();
       }
     } finally {
       if (!isExhausted) this.#hasCandidates = true;
     }
+  }
+
+  /** Expires old successes with a total size of up to `bytes`. Returns false if none of them could be freed. */
+  async #freeSuccesses(bytes: number): Promise<boolean> {
+    const { store, stepRows } = this.#deps;
+    const recentFrom = this.#horizon - SUCCESS_AGE_MS_MIN;
+    let left = bytes;
+    while (left > 0 && !this.#closed) {
+      const after = this.#successesAfter;
+      const found = store.findInvocations({
+        status: ["completed"],
+        result: "success",
+        order: "oldest",
+        createdBefore: recentFrom,
+        limit: stepRows,
+        ...(after === undefined ? {} : { after }),
+      });
+      const hits = worthBytes(found, Math.min(left, STEP_BYTES));
+      const last = hits.at(-1);
+      if (last === undefined) break;
+      const shrinkable = hits.filter(
+        ({ id, columns: { completedAt = 0 } }) => completedAt < recentFrom && this.#canShrink(id),
+      );
+      await this.#expire(shrinkable, true);
+      this.#successesAfter = placeOf("oldest", last.id, last.columns);
+      for (const { columns } of shrinkable) left -= columns.size;
+    }
+    return left < bytes;
   }
 
   /** Expires the oldest candidates with a total size of `bytes`. Returns true if it runs out of candidates first. */

@@ -32,7 +32,8 @@ Queries use the SQLite dialect, including joins, subqueries, \`WITH\`, window fu
 - the column name \`index\` without quotes, \`ILIKE\`, \`CAST(x AS STRING)\`, and \`first_value(x ORDER BY y)\` as an aggregate
 - \`now()\`, \`now() - interval '1 hour'\`, \`to_timestamp('2026-11-23T10:00:00Z')\` and \`date_trunc('hour', created_at)\`
 
-\`ago('1h')\` is a shorthand for \`now() - interval '1 hour'\`.
+\`ago('1h')\` is a shorthand for \`now() - interval '1 hour'\`. \`payload_contains(raw, 'text')\` is true if a binary column contains the
+text, also inside a bytes value such as the body of a webhook.
 
 | Type or feature | Behavior |
 |---|---|

@@ -1,4 +1,4 @@
-/** The functions that statements may call: SQLite's side-effect-free functions and a few time helpers. */
+/** The functions that statements may call: SQLite's side-effect-free functions and a few helpers. */
 
 import type { AggregateOptions, DatabaseSync, SQLOutputValue } from "node:sqlite";
 
@@ -23,7 +23,7 @@ const SQLITE_FUNCTIONS = `
 /** The name of `first_value` as an aggregate. SQLite provides it only as a window function. */
 export const FIRST_OF_GROUP = "first_of_group";
 
-const HELPERS = ["now", "ago", "to_timestamp", "date_trunc", FIRST_OF_GROUP] as const;
+const HELPERS = ["now", "ago", "to_timestamp", "date_trunc", "payload_contains", FIRST_OF_GROUP] as const;
 
 export const CALLABLE_FUNCTIONS: ReadonlySet<string> = new Set([
   ...SQLITE_FUNCTIONS.trim().split(/\s+/),
@@ -52,6 +52,14 @@ const TRUNCATED: ReadonlyMap<string, readonly [length: number, rest: string]> = 
   ["year", [4, "-01-01T00:00:00.000Z"]],
 ]);
 
+/** Also searches inside bytes values, such as the body of a webhook, which are stored in Base64. */
+function payloadContains(payload: Uint8Array, text: string): boolean {
+  const stored = Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength);
+  if (stored.includes(text)) return true;
+  const [, ...encoded] = stored.toString("latin1").split('"$bytes":"');
+  return encoded.some((rest) => Buffer.from(rest.slice(0, rest.indexOf('"')), "base64").includes(text));
+}
+
 /** Defines the helper functions. All instants that they return have the same format, so they compare chronologically. */
 export function defineHelpers(database: DatabaseSync, now = Date.now()): void {
   database.function("now", () => instantCell(now) ?? null);
@@ -69,6 +77,9 @@ export function defineHelpers(database: DatabaseSync, now = Date.now()): void {
     const [length, rest] = truncated;
     return typeof value === "string" && value.length >= length ? value.slice(0, length) + rest : null;
   });
+  database.function("payload_contains", { deterministic: true }, (payload, text) =>
+    payload instanceof Uint8Array && typeof text === "string" ? Number(payloadContains(payload, text)) : null,
+  );
   const first = {
     useBigIntArguments: true,
     // Use an array as the accumulator, because the first value may be NULL.

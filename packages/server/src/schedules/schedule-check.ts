@@ -6,6 +6,7 @@
 import {
   declaredScheduleName,
   flowProblem,
+  FORMER_NAMES_MAX,
   HoldfastError,
   OVERLAPS,
   parseInstant,
@@ -159,7 +160,11 @@ export function declaredProblem(
   if (given === undefined) return undefined;
   const names = new Set<string>();
   const declared: Field<void> = (value) => {
-    const { name, ...fields } = readFields(value, { name: scheduleName, ...SCHEDULE_FIELDS });
+    const {
+      name,
+      renamedFrom: _renamedFrom,
+      ...fields
+    } = readFields(value, { name: scheduleName, renamedFrom: formerNames, ...SCHEDULE_FIELDS });
     // `readFields` would drop null options, but the state machine uses the manifest unchanged.
     if (Object.values(value ?? {}).includes(null)) throw scheduleInvalid("options must not be null");
     checkTogether(fields, kind);
@@ -176,3 +181,15 @@ export function declaredProblem(
     return `a schedule of "${service}/${handler}" is invalid: ${String(error.details["reason"])}`;
   }
 }
+
+const formerNames: Field<true> = (value) => {
+  const names = [value].flat();
+  if (
+    names.length <= FORMER_NAMES_MAX &&
+    names.every((name) => typeof name === "string" && name.includes("/"))
+  )
+    return true;
+  throw scheduleInvalid(
+    '"renamedFrom" must be the full former name of a declared schedule, such as "reports/send/eu"',
+  );
+};

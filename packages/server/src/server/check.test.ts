@@ -42,7 +42,7 @@ function assertReport(report) {
   const [group] = report.groups;
   assert.match(
     checkSentence(group),
-    /^10 incompatible at `migrate` \(check\.test\.ts:\d+\): the new code calls `backup` before `migrate`\.$/,
+    /^10 incompatible at `migrate` \(check\.test\.ts:\d+\): the new code calls `backup` instead of `migrate`\.$/,
   );
   assert.equal(group.invocations.length, 10);
   assert.deepEqual(new Set(ran), new Set(["migrate"]));

@@ -141,6 +141,14 @@ for (const [what, key, value, expected] of [
   });
 }
 
+test("a file can set an on/off setting with a boolean, and an error does not change the file's name", (t) => {
+  const read = (sign: boolean) =>
+    loadConfig({ file: configFile(t, { identity: { sign } }) }).values["identity.sign"];
+  assert.deepEqual([read(true), read(false)], ["on", "off"]);
+  assert.match(refusal({ file: configFile(t, { logging: { level: true } }) }).message, /expected one of/);
+  assert.match(refusal({ file: "missing.json" }).message, /^The file missing\.json cannot be read/);
+});
+
 test("the error for a missing or non-JSON file includes the path and the reason", (t) => {
   assert.match(
     refusal({ file: "/nowhere/holdfast.json" }).message,

@@ -100,7 +100,7 @@ export function loadConfig(input: ConfigInput = {}): LoadedConfig {
     if (warning !== undefined) warnings.push(`${where} sets "${key}" to ${warning}`);
   };
   if (input.file !== undefined) {
-    for (const [key, raw] of readFile(input.file)) take("file", input.file, key, raw);
+    for (const [key, raw] of readFile(input.file)) take("file", `the file ${input.file}`, key, raw);
   }
   for (const [key, raw] of environmentValues(input.environment ?? {}, warnings)) {
     take("environment", `the environment variable ${environmentName(key)}`, key, raw);
@@ -159,20 +159,24 @@ function readFile(path: string): Array<[string, unknown]> {
   try {
     text = decodeText(readFileSync(path));
   } catch (cause) {
-    throw invalid(`${path} cannot be read: ${cause instanceof Error ? cause.message : String(cause)}`);
+    throw invalid(
+      `the file ${path} cannot be read: ${cause instanceof Error ? cause.message : String(cause)}`,
+    );
   }
-  if (text === undefined) throw invalid(`${path} is neither UTF-8 nor UTF-16`, "Save it as UTF-8.");
+  if (text === undefined) throw invalid(`the file ${path} is neither UTF-8 nor UTF-16`, "Save it as UTF-8.");
   // Keys have at most three parts. Much deeper nesting could overflow the stack.
   const excess = excessReason(text, FILE_DEPTH_MAX);
-  if (excess !== undefined) throw invalid(`${path} ${excess}`);
+  if (excess !== undefined) throw invalid(`the file ${path} ${excess}`);
   let value: unknown;
   try {
     value = JSON.parse(text);
   } catch (cause) {
-    throw invalid(`${path} is not valid JSON: ${cause instanceof Error ? cause.message : String(cause)}`);
+    throw invalid(
+      `the file ${path} is not valid JSON: ${cause instanceof Error ? cause.message : String(cause)}`,
+    );
   }
   if (typeof value !== "object" || value === null || Array.isArray(value))
-    throw invalid(`${path} must contain a JSON object`);
+    throw invalid(`the file ${path} must contain a JSON object`);
   return flatten(value, "");
 }
 
@@ -230,7 +234,8 @@ function readValue(setting: Setting, key: string, raw: unknown, where: string): 
       // A value that was read from a file, such as a token, often ends with a newline.
       return raw.replace(/[\r\n]+$/, "");
     case "choice": {
-      const choice = typeof raw === "string" ? raw.trim().toLowerCase() : undefined;
+      const given = typeof raw === "boolean" ? (raw ? "on" : "off") : raw;
+      const choice = typeof given === "string" ? given.trim().toLowerCase() : undefined;
       if (choice === undefined || !setting.choices.includes(choice))
         throw expected(`one of ${setting.choices.join(", ")}`);
       return choice;

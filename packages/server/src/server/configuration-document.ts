@@ -17,7 +17,8 @@ The server reads its settings from the following sources. A later source overrid
 Run \`holdfast config\` to see the effective value of each setting and where it was set.
 
 Write a duration with a unit, such as \`10m\` or \`3d\`. A number without a unit means milliseconds and produces a warning. You can write
-a size with a unit, such as \`10MiB\`. Write a list as comma-separated values or as a JSON array.
+a size with a unit, such as \`10MiB\`. Write a list as comma-separated values or as a JSON array. In a JSON file, you can write
+\`true\` for \`on\` and \`false\` for \`off\`.
 
 Where a setting accepts \`Infinity\`, it means unlimited. In a JSON file, write it as a string. All other settings reject it.
 

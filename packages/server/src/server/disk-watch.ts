@@ -57,6 +57,6 @@ function nearlyFull(directory: string, { totalBytes, freeBytes, usedBytes }: Dis
     code: "disk-nearly-full",
     message:
       `The disk that contains ${directory} has ${shownBytes(freeBytes)} of ${shownBytes(totalBytes)} free, and Holdfast uses ` +
-      `${shownBytes(usedBytes)}. When the disk is full, new calls are rejected: free some space, or shorten retention.journal`,
+      `${shownBytes(usedBytes)}. When the disk is full, new calls are rejected: free some space. holdfast health shows which data uses it`,
   };
 }

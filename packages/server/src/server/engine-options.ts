@@ -1,5 +1,8 @@
 /** Builds the options for a server's engine from its configuration. */
 
+import { RETENTION_NAMES } from "@holdfast/engine";
+
+import { checkStart } from "../admin/versions/unstarted-calls.ts";
 import { systemClock } from "../base/clock.ts";
 import { EXIT_SOFTWARE_ERROR } from "../base/process-life.ts";
 import { readEngineSettings, SERVER_KEYS } from "../engine/engine-settings.ts";
@@ -27,13 +30,17 @@ export function engineOptions(
   options: ServerOptions,
   { directory, spans, serverLog, ...parts }: EngineParts,
 ): EngineOptions {
-  const { values } = options.config;
+  const { values, sources } = options.config;
+  const given = lookUp(SERVER_KEYS, values) as { readonly settings: object };
+  const explicitRetentions = RETENTION_NAMES.filter(
+    (name) => sources[SERVER_KEYS.settings[name]] !== "default",
+  );
   return {
     clock: systemClock,
     usesBodyThreads: true,
     bodyQueueBytesMax: values["ingress.receivingBytesMax"],
     ...parts,
-    ...readEngineSettings(lookUp(SERVER_KEYS, values)),
+    ...readEngineSettings({ ...given, settings: { ...given.settings, explicitRetentions } }),
     placement: options.partition?.peers.placement,
     drainMs: values["session.drainTimeout"],
     idSecret: new IdSecret(values["ids.secret"], values["ids.formerSecret"]),
@@ -48,6 +55,7 @@ export function engineOptions(
       ? { identity: identityKey(values["identity.keyFile"] || identityKeyPath(directory)) }
       : {}),
     ...(spans === undefined ? {} : { spans }),
+    checkStart,
     hadOtherCode: options.hadOtherCode,
     failures: attemptLines(serverLog),
     onFailed: (reason) => endFailed(options, serverLog, reason),

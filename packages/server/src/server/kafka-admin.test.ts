@@ -170,3 +170,44 @@ it("a subscription warns if its deleted predecessor used a different group", asy
   assert.equal(output().split(warning).length - 1, 2, "The log and the response contain the warning");
   assert.deepEqual(await warningsOf("orders", "cart/add", "new"), []);
 });
+
+it("an update changes the sink or the specified options, and is audited once", async (t) => {
+  const { send, get, subscribe } = await serveKafka(t, clusterAt({ address: await unusedAddress() }));
+  const detail = await subscribe("main/orders", "cart/add");
+  await subscribe("main/orders", "order/run");
+  const update = (body: object) => send("PATCH", `/subscriptions/${detail.id}`, body);
+  for (const [body, code] of [
+    [{}, "subscription-invalid"],
+    [{ sink: "service://mail/missing" }, "subscription-invalid"],
+    [{ sink: "service://order/run" }, "subscription-conflict"],
+    [{ options: { "group.id": "other" } }, "subscription-invalid"],
+    [{ options: { "auto.offset.reset": "latest" } }, "subscription-invalid"],
+    [{ options: { "holdfast.ordered": "yes" } }, "subscription-invalid"],
+  ] as const)
+    assert.equal((await update(body)).json.error, code);
+  const change = { sink: "service://mail/send", options: { "holdfast.ordered": "true" } };
+  for (const { sink, options } of [(await update(change)).json, (await update(change)).json, await detail()])
+    assert.deepEqual([sink, options], [change.sink, { "auto.offset.reset": "earliest", ...change.options }]);
+  const entries = (await get("/audit")).items.filter(({ action }) => action === "update subscription");
+  assert.deepEqual(
+    entries.map((entry) => entry.detail),
+    ["sink from service://cart/add to service://mail/send; properties holdfast.ordered"],
+  );
+});
+
+it("a renamed handler cannot get a second subscription under its other name", async (t) => {
+  const notify = service("notify", { renamedFrom: "sms" }, { send: () => {} });
+  const { send, subscribe } = await serveKafka(t, clusterAt({ address: await unusedAddress() }), [notify]);
+  const source = "kafka://main/orders";
+  const [first, other] = [
+    await subscribe("main/orders", "sms/send"),
+    await subscribe("main/orders", "cart/add"),
+  ];
+  for (const sink of ["service://notify/send", "service://sms/send"]) {
+    const { json } = await send("POST", "/subscriptions", { source, sink });
+    assert.equal(json.error, "subscription-conflict");
+    assert.ok(json.message.includes(first.id), json.message);
+    assert.equal((await send("PATCH", `/subscriptions/${other.id}`, { sink })).status, 409);
+    assert.equal((await send("PATCH", `/subscriptions/${first.id}`, { sink })).status, 200);
+  }
+});

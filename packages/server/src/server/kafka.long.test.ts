@@ -146,6 +146,25 @@ describe("Kafka subscriptions", { skip: lacksKafka() }, () => {
     assert.deepEqual([await inputs(1), committedAtRemoval, await committed("held")], [[1], 1, 1]);
   });
 
+  it("delivers each record once while its sink is updated", async (t) => {
+    const { subscribe, inputs, calls, send, get } = await open(t);
+    const topic = await broker.createTopic();
+    await broker.produce(topic, numbered(range(60)));
+    await send("POST", "/limits/rules/pause", { handler: "cart/add", because: "a test" });
+    const options = { "auto.offset.reset": "earliest", "holdfast.backlog.max": "10" };
+    const detail = await subscribe(`main/${topic}`, "cart/add", options);
+    await until(async () => (await detail()).status === "throttled");
+    await send("PATCH", `/subscriptions/${detail.id}`, { sink: "service://mail/send" });
+    await inputs(50);
+    await send("POST", "/limits/rules/resume", { handler: "cart/add" });
+    assert.deepEqual(new Set(await inputs(60)), new Set(range(60)));
+    assert.deepEqual(
+      calls.filter(({ key }) => key === "k").map(({ input }) => input),
+      range(10),
+    );
+    assert.equal((await get("/invocations?limit=100")).items.length, 60);
+  });
+
   it("keeps reading if its deletion fails, and warns if it is deleted after its cluster", async (t) => {
     const { server, subscribe, inputs, send, output } = await open(t);
     await send("POST", "/kafka-clusters", {

@@ -33,6 +33,17 @@ test("connections, waiting callers and the disk budget are reported before they 
   assert.match(connectionProblem({ ...use, connections: 90 })[0]?.message ?? "", /ingress\.connectionsMax/);
   assert.deepEqual(waitingCallersProblem(89, 100), []);
   assert.match(waitingCallersProblem(90, 100)[0]?.message ?? "", /ingress\.waitingCallsMax/);
-  assert.deepEqual(budgetProblem(17 * GIB, 20 * GIB), []);
-  assert.match(budgetProblem(18 * GIB, 20 * GIB)[0]?.message ?? "", /18 GiB of the 20 GiB.*diskBudgetBytes/);
+  const usage = (invocations: number, lists = 0) => ({
+    invocationBytes: invocations * GIB,
+    stateBytes: 0,
+    listBytes: lists * GIB,
+    streamBytes: 0,
+    eventBytes: 0,
+    protectedBytes: lists * GIB,
+  });
+  assert.deepEqual(budgetProblem(usage(17), 20 * GIB), []);
+  assert.deepEqual(budgetProblem(usage(17), 0), []);
+  assert.equal(budgetProblem(usage(12, 9), 20 * GIB)[0]?.code, "disk-budget-nearly-used");
+  assert.equal(budgetProblem(usage(10, 11), 20 * GIB)[0]?.code, "disk-budget-exceeded");
+  assert.match(budgetProblem(usage(18), 20 * GIB)[0]?.message ?? "", /18 GiB of the 20 GiB.*diskBudgetBytes/);
 });

@@ -1,6 +1,6 @@
 /** Reports limits that are nearly reached, so that an operator is warned before anything is rejected or removed. */
 
-import { shownBytes } from "@holdfast/protocol";
+import { shownBytes, type DataUsage } from "@holdfast/protocol";
 
 import type { Problem } from "../admin/problems.ts";
 
@@ -36,14 +36,20 @@ export function waitingCallersProblem(waiting: number, max: number): readonly Pr
   return [{ code: "waiting-callers-nearly-used", message }];
 }
 
-export function budgetProblem(completedBytes: number, budgetBytes: number): readonly Problem[] {
-  if (completedBytes < budgetBytes * NEARLY) return [];
-  return [
-    {
-      code: "disk-budget-nearly-used",
-      message:
-        `Completed invocations use ${shownBytes(completedBytes)} of the ${shownBytes(budgetBytes)} budget. Above the budget, the oldest are ` +
-        "removed before their retention period ends: increase retention.diskBudgetBytes, or shorten retention.journal",
-    },
-  ];
+export function budgetProblem(usage: DataUsage, budgetBytes: number): readonly Problem[] {
+  const { invocationBytes, stateBytes, listBytes, streamBytes, eventBytes, protectedBytes } = usage;
+  const total = invocationBytes + stateBytes + listBytes + streamBytes + eventBytes;
+  if (budgetBytes === 0 || total < budgetBytes * NEARLY) return [];
+  const used = `Stored data uses ${shownBytes(total)} of the ${shownBytes(budgetBytes)} budget`;
+  // The budget cannot make up for more protected data than this. See `DiskBudget`.
+  if (total > budgetBytes && protectedBytes > budgetBytes / 2) {
+    const message =
+      `${used}, including ${shownBytes(protectedBytes)} of state, lists, events and streams that the budget never deletes. ` +
+      "Delete data that you no longer need, or increase retention.diskBudgetBytes";
+    return [{ code: "disk-budget-exceeded", message }];
+  }
+  const message =
+    `${used}. Above the budget, the oldest invocations and streams are removed before their retention period ends: ` +
+    "increase retention.diskBudgetBytes, or shorten retention.journal or retention.streams";
+  return [{ code: "disk-budget-nearly-used", message }];
 }

@@ -9,6 +9,7 @@ import { temporaryDirectory, until } from "@holdfast/testkit";
 import { documentsUnder } from "../engine/documents.ts";
 import { defaultCallLimits } from "../ingress/ingress-settings.ts";
 import { Delivery } from "../kafka/delivery.ts";
+import { consumptionOf } from "../kafka/properties.ts";
 import { removalOf } from "../kafka/stored.ts";
 import { servePartitions } from "./testing/partitions.ts";
 
@@ -110,14 +111,18 @@ it("delivers Kafka records in order, with back-pressure, and records conflicts",
   const subscribe = (name: string, sink: string, consumption) => {
     const subscription = { id: `sub_${name}`, topic: "t", service: name, handler: sink };
     const parts = { engine: servers[0].engine, limits: defaultCallLimits, subscription };
-    const delivery = new Delivery({ ...parts, onFailure: (one) => failures.push(one) }, consumption);
+    const delivery = new Delivery(
+      { ...parts, onFailure: (one) => failures.push(one) },
+      { ...consumptionOf({}), ...consumption },
+    );
     const deliver = async (...offsets: number[]) => {
       for (const offset of offsets) {
         const [key, value] = [Buffer.from(keyIn(1)), Buffer.from(String(offset))];
         await delivery.deliver(
           "topic",
-          { partition: 0, offset: BigInt(offset), timestamp: 0n, key, value },
+          { partition: 0, offset: BigInt(offset), timestamp: 0n, key, value, headers: [] },
           signal,
+          {},
         );
       }
     };
@@ -144,15 +149,39 @@ it("delivers Kafka records in order, with back-pressure, and records conflicts",
   assert.deepEqual([failures.map(({ offset }) => offset), notes], [["8"], [7]]);
 });
 
+it("does not let an invalid Kafka record take the key of a workflow in another partition", async (t) => {
+  const { servers, keyIn, notes } = await serveNotes(t);
+  const failures = [];
+  const subscription = { id: "sub_1", topic: "t", service: "order", handler: "run" };
+  const parts = { engine: servers[0].engine, limits: defaultCallLimits, subscription };
+  const delivery = new Delivery({ ...parts, onFailure: (one) => failures.push(one) }, consumptionOf({}));
+  const common = { partition: 0, timestamp: 0n, key: Buffer.from(keyIn(1)), headers: [] };
+  for (const [offset, text] of ["{", "2", "3"].entries())
+    await delivery.deliver(
+      "topic",
+      { ...common, offset: BigInt(offset), value: Buffer.from(text) },
+      t.signal,
+      {},
+    );
+  await until(() => delivery.noteConflicts(t.signal).then(() => failures.length > 1));
+  assert.deepEqual(
+    failures.map(({ offset }) => offset),
+    ["0", "2"],
+  );
+  await until(() => notes.length > 0);
+  assert.deepEqual(notes, [2]);
+});
+
 it("discards a conflict that arrives after its subscription was deleted", async (t) => {
   const { servers, keyIn, stop, start } = await serveNotes(t);
   const { engine } = servers[0];
   const subscription = { id: "sub_1", topic: "t", service: "order", handler: "run" };
   const parts = { engine, limits: defaultCallLimits, subscription, onFailure: () => {} };
-  const delivery = new Delivery(parts, { backlogMax: 100, isOrdered: false });
+  const delivery = new Delivery(parts, consumptionOf({}));
   const record = { partition: 0, timestamp: 0n, key: Buffer.from(keyIn(1)), value: Buffer.from("1") };
   await stop(1);
-  for (const offset of [0n, 1n]) await delivery.deliver("topic", { ...record, offset }, t.signal);
+  for (const offset of [0n, 1n])
+    await delivery.deliver("topic", { ...record, offset, headers: [] }, t.signal, {});
   await engine.propose({ kind: "keep-documents" }, removalOf(engine.tables, subscription.id));
   const { received } = engine.tables.partitions.link(1);
   await start(1);

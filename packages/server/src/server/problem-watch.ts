@@ -1,12 +1,12 @@
 /** Collects all problems of a server and its environment. The health endpoint, the log and the metrics report them. */
 
-import type { CheckpointStore } from "@holdfast/storage";
-
 import type { ClusterAccess } from "../admin/admin-settings.ts";
 import { problemsOf, type Problem } from "../admin/problems.ts";
 import type { VersionWatch } from "../admin/versions/version-watch.ts";
+import { webhookQueueProblems } from "../admin/webhook-queue-health.ts";
 import type { Alerts } from "../alerts/alerts.ts";
 import type { Engine } from "../engine/engine.ts";
+import type { WebhookQueue } from "../ingress/webhook-queue.ts";
 import type { Kafka } from "../kafka/kafka.ts";
 import type { ServerLog } from "../logging/server-log.ts";
 import type { Outbox } from "../outbox/outbox.ts";
@@ -26,11 +26,11 @@ const LOOK_MS = 5_000;
 export type WatchedParts = {
   readonly engine: Engine;
   readonly listeners: Listeners;
-  readonly store: CheckpointStore;
   readonly tls: ListenerTls;
   readonly backups: ServerBackups;
   readonly outbox: Outbox | undefined;
   readonly kafka: Kafka;
+  readonly webhookQueue: WebhookQueue;
   readonly versions: VersionWatch;
   readonly alerts: Alerts;
   readonly cluster: ClusterAccess | undefined;
@@ -43,7 +43,7 @@ export type ProblemWatch = {
 
 /** Watches for problems until `opened` is disposed. */
 export async function watchProblems(
-  { engine, listeners, store, tls, backups, outbox, kafka, versions, alerts, cluster }: WatchedParts,
+  { engine, listeners, tls, backups, outbox, kafka, webhookQueue, versions, alerts, cluster }: WatchedParts,
   {
     values,
     log,
@@ -58,12 +58,13 @@ export async function watchProblems(
     ...linkProblems(engine),
     ...versions.problems(),
     ...disk.problems(),
-    ...budgetProblem(store.completedBytes(), values["retention.diskBudgetBytes"]),
+    ...budgetProblem(engine.diskBudget.usage, values["retention.diskBudgetBytes"]),
     ...listeners.all.flatMap(({ server }) => connectionProblem(server.use)),
     ...waitingCallersProblem(engine.health().waitingCallers, values["ingress.waitingCallsMax"]),
     ...backups.problems(),
     ...(outbox?.problems() ?? []),
     ...kafka.problems(),
+    ...webhookQueueProblems(webhookQueue, engine.now()),
     ...alerts.problems(),
     ...(cluster?.problems() ?? []),
   ];

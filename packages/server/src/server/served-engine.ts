@@ -12,6 +12,7 @@ import { createAdmin } from "../admin/admin.ts";
 import { longestQueuesOf } from "../admin/objects.ts";
 import { readAdminTokens } from "../admin/operators.ts";
 import { VersionWatch } from "../admin/versions/version-watch.ts";
+import { measureWebhookQueue } from "../admin/webhook-queue-health.ts";
 import { Alerts } from "../alerts/alerts.ts";
 import { readReceivers } from "../alerts/receivers.ts";
 import { systemClock } from "../base/clock.ts";
@@ -26,6 +27,8 @@ import { Admission } from "../ingress/admission.ts";
 import type { Authenticate } from "../ingress/auth/authenticator.ts";
 import { createIngress } from "../ingress/ingress.ts";
 import { StreamReaders } from "../ingress/stream-readers.ts";
+import { WebhookQueueWorker } from "../ingress/webhook-queue-worker.ts";
+import { WebhookQueue } from "../ingress/webhook-queue.ts";
 import { PROTOCOL_VERSION_DEFAULT, protocolVersions } from "../invoker/restate/protocol-versions.ts";
 import { parseClusters } from "../kafka/configured-clusters.ts";
 import { Kafka } from "../kafka/kafka.ts";
@@ -64,6 +67,7 @@ type OperatedParts = Omit<ServedParts, "authenticate"> & {
   readonly outbox: Outbox | undefined;
   readonly kafka: Kafka;
   readonly versions: VersionWatch;
+  readonly webhookQueue: WebhookQueue;
   readonly streamReaders?: StreamReaders;
 };
 
@@ -103,7 +107,9 @@ export async function serveEngine(
   // End the readers as soon as the port starts to close, because it waits for their responses.
   opened.use(addAbortListener(listeners.closing, () => streamReaders.close()));
   opened.defer(() => streamReaders.close());
-  const admin = await serveOperators(engine, { ...parts, outbox, kafka, versions, streamReaders }, opened);
+  const webhookQueue = webhookQueueOf(engine, parts, opened);
+  const operated = { ...parts, outbox, kafka, versions, streamReaders, webhookQueue };
+  const admin = await serveOperators(engine, operated, opened);
   const { budget } = listeners;
   const admission = new Admission(systemClock, budget, config.values["ingress.queuedRequestsMax"]);
   opened.defer(() => admission.close());
@@ -115,6 +121,7 @@ export async function serveEngine(
       budget,
       admission,
       streamReaders,
+      webhookQueue,
       isBackend: backendsOf(config.values),
       partitions: forwardersOf(parts, "ingress"),
       hasLeader: (partition) => parts.peers?.watchOf(partition).lead !== undefined,
@@ -134,7 +141,7 @@ export async function serveOperators(
   opened: AsyncDisposableStack,
   shows: (key: string) => boolean = () => true,
 ): Promise<HttpHandler> {
-  const { config, store, listeners, tls, log, outbox, kafka, versions, cluster } = parts;
+  const { config, listeners, log, kafka, versions, cluster, webhookQueue } = parts;
   const { values } = config;
   const { budget } = listeners;
   const queries = opened.adopt(queryHost(values), (part) => part.close());
@@ -147,10 +154,7 @@ export async function serveOperators(
     new Alerts(engine, { receivers, consoleUrl, clock: engine.clock, onDefect: log.defect }),
     (part) => part.close(),
   );
-  const watch = await watchProblems(
-    { engine, listeners, store, tls, backups, outbox, kafka, versions, alerts, cluster },
-    { values, log, opened },
-  );
+  const watch = await watchProblems({ ...parts, engine, backups, alerts, cluster }, { values, log, opened });
   const history = opened.adopt(
     new EngineHistory(engine, {
       clock: systemClock,
@@ -183,6 +187,7 @@ export async function serveOperators(
       ...(incidents && { incidents }),
       alerts,
       kafka,
+      webhookQueue,
       ...watch,
       versions,
       backup: () => backups.make(),
@@ -231,10 +236,27 @@ function metersOf({
   versions,
   cluster,
   streamReaders,
+  webhookQueue,
 }: OperatedParts) {
-  return [listeners, processMeter, outbox, kafka, versions, cluster, streamReaders].filter(
+  const webhooks = { measure: () => measureWebhookQueue(webhookQueue) };
+  return [listeners, processMeter, outbox, kafka, versions, cluster, streamReaders, webhooks].filter(
     (part) => part !== undefined,
   );
+}
+
+function webhookQueueOf(
+  engine: Engine,
+  { config: { values }, log }: ServedParts,
+  opened: AsyncDisposableStack,
+): WebhookQueue {
+  const queue = new WebhookQueue(engine, values["ingress.webhookQueueBytesMax"]);
+  opened.use(
+    new WebhookQueueWorker(engine, queue, {
+      jsonDepthMax: values["ingress.jsonDepthMax"],
+      onDefect: log.defect,
+    }),
+  );
+  return queue;
 }
 
 async function outboxOf(
@@ -279,6 +301,7 @@ function ingressSettings(values: Config) {
     idempotencyKeyBytesMax: values["ingress.idempotencyKeyBytesMax"],
     jsonDepthMax: values["ingress.jsonDepthMax"],
     waitingCallsMax: values["ingress.waitingCallsMax"],
+    verificationWaitMs: values["ingress.verificationWait"],
     storedHeaders: values["ingress.storedHeaders"],
     corsOrigins: values["ingress.corsOrigins"],
     hosts: rules.hosts,

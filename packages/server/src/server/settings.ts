@@ -13,11 +13,13 @@ import { SECRET_BY_DEFAULT } from "../http/stored-headers.ts";
 import { jwtAlgorithms } from "../ingress/auth/jwt.ts";
 import { defaultCallLimits as call } from "../ingress/ingress-settings.ts";
 import { STREAM_READERS_MAX } from "../ingress/stream-readers.ts";
+import { WEBHOOK_QUEUE_BYTES_MAX } from "../ingress/webhook-queue.ts";
 import {
   PROTOCOL_VERSION_DEFAULT,
   PROTOCOL_VERSION_MAX,
   PROTOCOL_VERSION_MIN,
 } from "../invoker/restate/protocol-versions.ts";
+import { VERIFICATION_WAIT_MS } from "../invoker/verifications.ts";
 import { LOG_LEVELS } from "../logging/log-line.ts";
 import { OUTBOX_DEFAULTS } from "../outbox/outbox-address.ts";
 import { defaultCheckpointThresholds as checkpoint } from "../partition/checkpointer.ts";
@@ -116,6 +118,8 @@ export const settings = {
     "Maximum number of open stream readers. Each also counts toward ingress.connectionsMax",
     "overloaded",
   ),
+  "ingress.verificationWait": duration(VERIFICATION_WAIT_MS, "Time that a webhook waits for its verifier"),
+  "ingress.webhookQueueBytesMax": bytes(WEBHOOK_QUEUE_BYTES_MAX, "Maximum size of the webhook queue"),
   "ingress.requestTimeout": duration(
     60 * SECOND,
     "Timeout for receiving the headers and body of a request",
@@ -141,7 +145,7 @@ export const settings = {
       "!x-real-ip",
       ...SECRET_BY_DEFAULT.map((pattern) => `!${pattern}`),
     ],
-    "Request headers that are stored in the journal and passed to handlers. Credentials are never stored",
+    "Request headers that are stored in the journal and passed to handlers. Never includes authorization, cookies or the secretHeaders of a verifier",
   ),
 
   "ingress.auth": choice(
@@ -497,7 +501,10 @@ export const settings = {
   ),
 
   "retention.journal": orUnlimited(
-    duration(fold.journalRetentionMs, "Retention period of a completed invocation and its journal"),
+    duration(
+      fold.journalRetentionMs,
+      "Retention period of a completed invocation and its journal. Unless it is set, failures are kept for seven days",
+    ),
   ),
   "retention.idempotency": orUnlimited(
     duration(fold.idempotencyRetentionMs, "Retention period of the result of a call with an idempotency key"),
@@ -525,7 +532,7 @@ export const settings = {
   "retention.diskBudgetBytes": orUnlimited(
     bytes(
       engine.diskBudgetBytes,
-      "Disk space for completed invocations. The oldest are removed first, except those that an idempotency key or a workflow still needs",
+      "Disk space for completed invocations, state, lists, streams and events. Above it, the oldest invocations and the oldest streams with the default retention are removed. Other data is never removed, and raises an incident instead",
     ),
   ),
   "retention.interval": duration(

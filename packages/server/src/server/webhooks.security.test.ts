@@ -62,7 +62,10 @@ async function startAll({ settings = {}, isMounted = false, options = {} }) {
     signed: handler({ input: raw, verify }, note),
   });
   const { path: data } = opened.use(new TemporaryDirectory());
-  const config = loadConfig({ arguments: { data, "ingress.port": 0, "admin.port": 0, ...settings } });
+  const ports = { "ingress.port": 0, "admin.port": 0 };
+  const config = loadConfig({
+    arguments: { data, ...ports, "ingress.verificationWait": "100ms", ...settings },
+  });
   const server = opened.adopt(await startServer({ config, onLog: () => {} }), (each) => each.close());
   const served = { log: () => {}, identityKeys: [server.engine.identityKey], ...options };
   const all = [...services, box];

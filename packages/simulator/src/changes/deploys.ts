@@ -11,7 +11,8 @@ import {
   decodeMessage,
   decodeValue,
   MessageType,
-  UNDO_PREFIX,
+  isUndoStep,
+  roleOf,
   type HandlerEndpoint,
   type InputCommand,
   type LogEntry,
@@ -91,8 +92,7 @@ type Changed = Pick<Comparison, "change" | "before" | "after"> & {
 };
 
 function isBeyondLookAhead(message: Message): boolean {
-  if (message.type === MessageType.Run)
-    return message.name !== "now" && !message.name?.startsWith(UNDO_PREFIX);
+  if (message.type === MessageType.Run) return roleOf(message) !== "clock" && !isUndoStep(message);
   if (message.type === MessageType.Signal) return message.note === undefined;
   return UNKNOWN_RESULTS.has(message.type);
 }

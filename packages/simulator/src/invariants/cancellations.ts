@@ -5,7 +5,7 @@
  */
 
 import { isCancel } from "@holdfast/engine";
-import { isCommandType, isUndoName, MessageType, UNDO_PREFIX, type Failure } from "@holdfast/protocol";
+import { isCommandType, isUndoStep, MessageType, UNDO_PREFIX, type Failure } from "@holdfast/protocol";
 
 import type { Account, DurableFold, Step } from "./durable-fold.ts";
 import { endOf, messageOf } from "./entries.ts";
@@ -71,7 +71,7 @@ export class CancellationMonitor implements Monitor {
         left.delete(message.completionId);
       if (message.type !== MessageType.Run) continue;
       const { name = "", completionId, hasNoUndo } = message;
-      if (isUndoName(name)) undone.add(name.slice(UNDO_PREFIX.length));
+      if (isUndoStep(message)) undone.add(name.slice(UNDO_PREFIX.length));
       else if (hasNoUndo !== true) left.set(completionId, name);
     }
     for (const name of left.values())

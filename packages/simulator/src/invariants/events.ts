@@ -7,7 +7,7 @@
  *   repetition, in every attempt.
  */
 
-import { decodeValue, MessageType } from "@holdfast/protocol";
+import { decodeValue, isKeptEffect, MessageType } from "@holdfast/protocol";
 
 import { SUBSCRIBERS } from "../programs/subscribers.ts";
 import type { Account, DurableFold, Step } from "./durable-fold.ts";
@@ -41,10 +41,10 @@ export class EventMonitor implements Monitor {
       this.#accept(name, key, id, value);
     }
     for (const { entry } of appended) {
-      // A restart copies entries as attempt 0, and does not send their events again.
+      // A restart sends neither the events of the entries that it copies as attempt 0, nor the events that it keeps.
       const message =
         entry.type === MessageType.EmitEvent && entry.attempt > 0 ? messageOf(entry) : undefined;
-      if (message?.type === MessageType.EmitEvent)
+      if (message?.type === MessageType.EmitEvent && !isKeptEffect(message))
         this.#accept(message.event, message.key, message.id, message.value);
     }
     for (const account of created) if (account.source.kind === "event") this.#checkStart(account);

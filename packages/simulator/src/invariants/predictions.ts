@@ -2,7 +2,12 @@
 
 import { decodeValue, MessageType, type Result } from "@holdfast/protocol";
 
-import { expectedOutcome, isExpected, type Outcome } from "../programs/expected-outcome.ts";
+import {
+  expectedOutcome,
+  isExpected,
+  type Outcome,
+  withoutSkippedUndos,
+} from "../programs/expected-outcome.ts";
 import type { Program } from "../programs/program.ts";
 import type { DurableFold } from "./durable-fold.ts";
 import { messageOf } from "./entries.ts";
@@ -33,7 +38,7 @@ export class PredictionMonitor implements Monitor {
       const actual = outcome === undefined ? undefined : outcomeOf(outcome.result);
       this.#judge.holds(
         "PAR-6",
-        actual !== undefined && isExpected(expected, actual),
+        actual !== undefined && isExpected(expected, withoutSkippedUndos(program, actual)),
         () =>
           `${id} has the outcome ${JSON.stringify(actual)}, expected ${JSON.stringify(expected)} for ${text}`,
       );

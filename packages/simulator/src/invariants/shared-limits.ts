@@ -19,8 +19,9 @@ export class SharedLimits {
     this.#versions.set(side, side.fold.tables.partitions.configVersion);
   }
 
-  follow(side: Side, { effects }: Step): void {
-    const { configVersion } = side.fold.tables.partitions;
+  follow(side: Side, step: Step): void {
+    const { effects } = step;
+    const configVersion = this.#versionAfter(side, step);
     for (const effect of effects) {
       const account = effect.kind === "start-attempt" ? side.fold.account(effect.id) : undefined;
       if (account === undefined) continue;
@@ -29,6 +30,15 @@ export class SharedLimits {
       if (this.#firstVersions.get(account) === configVersion) this.#check(side, account);
     }
     this.#versions.set(side, configVersion);
+  }
+
+  #versionAfter(side: Side, { record: { body }, outcome }: Step): number {
+    const { placement, configVersion } = side.fold.tables.partitions;
+    if (placement !== undefined) return configVersion;
+    // Data without partitions does not count its configuration changes.
+    const isChange =
+      outcome.ok && (body.kind === "change-limit-rules" || body.kind === "register-deployment");
+    return (this.#versions.get(side) ?? 0) + (isChange ? 1 : 0);
   }
 
   #check(side: Side, { id, target: { service, handler } }: Account): void {

@@ -30,8 +30,21 @@ export class StateReadMonitor implements Monitor {
     for (const effect of effects) {
       const account = effect.kind === "start-attempt" ? this.#fold.account(effect.id) : undefined;
       if (account === undefined) continue;
-      this.#states.set(account, new Map(this.#fold.tables.objects.get(objectKeyOf(account.target))?.state));
+      this.#states.set(account, this.#stateAtStart(account));
     }
+  }
+
+  /** A restart reads an unchanged entry as its original did, until it writes that entry (docs/reference/restarts.md). */
+  #stateAtStart({ id, target }: Account): Map<string, Uint8Array> {
+    const { objects, invocations } = this.#fold.tables;
+    const state = new Map(objects.get(objectKeyOf(target))?.state);
+    const { earlier = [], changed = [] } = invocations.get(id)?.inherited?.state ?? {};
+    for (const { name, value } of earlier) {
+      if (changed.includes(name)) continue;
+      if (value === undefined) state.delete(name);
+      else state.set(name, new Uint8Array(Buffer.from(value, "base64")));
+    }
+    return state;
   }
 
   #followEntry(account: Account, entry: JournalEntry): void {

@@ -4,15 +4,12 @@
  */
 
 import type { JournalEntry } from "@holdfast/engine";
-import { MessageType } from "@holdfast/protocol";
+import { MessageType, roleOf } from "@holdfast/protocol";
 
 import type { Account, DurableFold, Step } from "./durable-fold.ts";
 import { isSameEntry, messageOf, notificationNames, notificationOf } from "./entries.ts";
 import type { Judge, Monitor } from "./monitor.ts";
 import type { EventOf, WorldEvent } from "./world-event.ts";
-
-/** The name of the step in which the SDK reads the clock. */
-const CLOCK_STEP = "now";
 
 /** The completions in one invocation's journal. */
 type Completions = { readonly account: Account; readonly places: Map<number, number>; read: number };
@@ -24,7 +21,7 @@ export class StepMonitor implements Monitor {
   readonly #completions = new Map<string, Completions>();
   /** The number of journal entries that each attempt started with, by invocation and attempt. */
   readonly #known = new Map<string, Map<number, number>>();
-  /** The keys of the steps in which the SDK itself reads the clock. Their executions are not reported to this monitor. */
+  /** The keys of the steps whose results come from the SDK itself: clock reads, and steps that a restart keeps. */
   readonly #ownSteps = new Set<string>();
   /** The owner of each key: invocation and step name. */
   readonly #owners = new Map<string, string>();
@@ -77,7 +74,7 @@ export class StepMonitor implements Monitor {
 
   #noteOwnStep({ id }: Account, entry: JournalEntry): void {
     const command = messageOf(entry);
-    if (command.type === MessageType.Run && command.name === CLOCK_STEP)
+    if (command.type === MessageType.Run && (roleOf(command) === "clock" || command.isKept === true))
       this.#ownSteps.add(`${id}:${command.completionId}`);
   }
 

@@ -29,7 +29,10 @@ type Stream = {
   readonly ended: Writer[];
 };
 
-type Execution = { readonly items: unknown[]; state: "open" | "recorded" | "stopped" | "withdrawn" };
+type Execution = {
+  readonly items: unknown[];
+  state: "open" | "recorded" | "stopped" | "withdrawn" | "failed";
+};
 
 type Reader = {
   readonly stream: string;

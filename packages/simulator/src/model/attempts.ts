@@ -238,7 +238,8 @@ export function attemptLost(state: ModelState, record: AttemptLost): void {
   const { message, retryDelayMs } = record;
   const isUnreached = record.code === "deployment-busy" || record.code === "deployment-unavailable";
   const code = isUnreached || record.code === "session-closed" ? "deployment-unavailable" : record.code;
-  if (isUnreached && !invocation.journal.slice(1).some((entry) => isCommandType(entry.message.type))) {
+  const isUnsent = isUnreached || record.code === "incompatible-code";
+  if (isUnsent && !invocation.journal.slice(1).some((entry) => isCommandType(entry.message.type))) {
     invocation.unreachedAttempts = (invocation.unreachedAttempts ?? 0) + 1;
     if (invocation.unreachedAttempts === invocation.attempt && invocation.cancel !== "none")
       return cancel(state, invocation);

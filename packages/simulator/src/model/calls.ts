@@ -10,14 +10,15 @@
  * - A command whose target is in another partition becomes a request (`requests.ts`).
  */
 
-import { hashBytes, hashJson, isHashOf } from "@holdfast/engine";
+import { hashBytes, hashJson, type InheritedCall, isHashOf } from "@holdfast/engine";
 import {
-  CANCEL_SIGNAL,
-  encodeMessage,
-  MessageType,
   type AttachInvocationCommand,
   type CallCommand,
+  CANCEL_SIGNAL,
+  decodeBase64,
+  encodeMessage,
   type GetInvocationOutputCommand,
+  MessageType,
   type OneWayCallCommand,
   type RescheduleCommand,
   type Result,
@@ -54,6 +55,11 @@ export function call(
   id: string,
   record: () => void,
 ): void {
+  const earlier = inheritedCall(caller, command);
+  if (earlier?.isKept === true) {
+    record();
+    return answerKept(state, caller, command, earlier);
+  }
   try {
     submitCall(state, caller, command, id, record);
   } catch (error) {
@@ -71,6 +77,25 @@ function precedesCancel(caller: ModelInvocation, { type, cancelsBefore = Infinit
     ({ message }) => message.type === MessageType.Signal && message.index === CANCEL_SIGNAL,
   );
   return cancelsBefore < cancels.length;
+}
+
+/** Answers a kept call or send. Like all inherited calls, it is modeled only within one partition. */
+function answerKept(state: ModelState, caller: ModelInvocation, command: Calling, kept: InheritedCall): void {
+  const { callee: id = "", result } = kept;
+  useUp(caller, kept);
+  answer(state, caller, command.invocationIdCompletionId, { kind: "invocation-id", id });
+  if (command.type === MessageType.OneWayCall) return;
+  const { completionId } = command;
+  const callee = state.invocations.get(id);
+  const value = decodeBase64(result?.value ?? "") ?? new Uint8Array(0);
+  if (result?.failure !== undefined)
+    answer(state, caller, completionId, { kind: "failure", failure: result.failure });
+  else if (result !== undefined) answer(state, caller, completionId, { kind: "value", value });
+  else if (callee === undefined)
+    answer(state, caller, completionId, engineFailure(404, "invocation-not-found"));
+  else waitFor(state, caller, completionId, callee);
+  if (command.isCleanup !== true && precedesCancel(caller, command))
+    cancelCall(state, caller, completionId, "caller");
 }
 
 function submitCall(

@@ -12,6 +12,7 @@
 import {
   FIRST_AWAKEABLE_SIGNAL,
   isCommandType,
+  isKeptEffect,
   MessageType,
   parseAwakeableId,
   type Command,
@@ -62,7 +63,7 @@ export function applyCommand(
   const room = roomOf(state, invocation, { next: message, hasMargin: hasStep || hasOpenStep(invocation) });
   const isFull = room.entries <= 0 || room.bytes < entry.bytes - ENTRY_OVERHEAD_BYTES;
   if (isFull && message.type !== MessageType.Output) throw new Unacceptable("journal-too-long", true);
-  requireState(invocation, message);
+  if (!isKeptEffect(message)) requireState(invocation, message);
   const ids = idsOf(message);
   const open = openOf(invocation);
   if (ids.some((id) => id === 0 || open.has(id)) || new Set(ids).size < ids.length) throw violation();
@@ -93,6 +94,8 @@ function perform(
   record: () => void,
   takeId: () => string,
 ): void {
+  if (isKeptEffect(command) && command.type === MessageType.EmitEvent) takeId();
+  if (isKeptEffect(command)) return record();
   switch (command.type) {
     case MessageType.Output:
     case MessageType.Run:

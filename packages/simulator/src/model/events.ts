@@ -23,6 +23,7 @@ import {
   encodeReceivedEvent,
   eventProblem,
   EVENTS_HEADER,
+  expiredEventFailure,
   flowProblem,
   joinBatch,
   MessageType,
@@ -192,6 +193,7 @@ function useTopic(state: ModelState, topic: string): void {
 export function expireEvent(state: ModelState, topic: string): void {
   const oldest = state.events.find((each) => each.topic === topic);
   state.events = state.events.filter((each) => each !== oldest);
+  if (oldest !== undefined && state.settings.edition >= 8) state.expiredEvents.set(topic, oldest.position);
 }
 
 function collect(state: ModelState, { id, target }: Subscriber, rule: BatchRule, event: ModelEvent): void {
@@ -264,12 +266,18 @@ function start(
 export function requestEvent(
   state: ModelState,
   invocation: ModelInvocation,
-  { event: name, key, scope, after, lookBackMs, completionId }: RequestEventCommand,
+  { event: name, key, scope, after, lookBackMs, completionId, reportsExpiry }: RequestEventCommand,
   record: () => void = () => {},
 ): void {
   if (!isValid({ name, key, scope: scope || undefined })) throw violation();
   record();
   const topic = topicName(name, key, scope);
+  const expired = state.expiredEvents.get(topic) ?? 0;
+  if (reportsExpiry === true && expired > Math.max(after, invocation.eventsAfter))
+    return answer(state, invocation, completionId, {
+      kind: "failure",
+      failure: expiredEventFailure(name, expired),
+    });
   const from = after === 0 ? invocation.eventsAfter - lookBackMs * POSITIONS_PER_MS : after;
   const event = state.events.find((each) => each.topic === topic && each.position > from);
   if (event !== undefined) return deliver(state, invocation, completionId, event);

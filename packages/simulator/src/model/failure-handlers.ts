@@ -24,6 +24,7 @@ export function createFailureHandler(
   const { onFailure, isRaw, batch } = manifestOf(state, failed) ?? {};
   const original = failed.journal[0]?.message;
   if (onFailure === undefined || original?.type !== MessageType.Input) return undefined;
+  if (failed.isOutdated === true) return undefined;
   if (original.headers.some(([name]) => name === FAILURE_HEADER)) return undefined;
   if (failed.attempt === 0 && ["superseded", "dropped"].includes(failure.metadata?.[0]?.[1] ?? ""))
     return undefined;

@@ -5,7 +5,13 @@
  * - A call that the earlier invocation made is not made again.
  * - Signals for the earlier invocation reach the restart that continues its work.
  */
-import { fingerprintOf, hashText, type CarryOver, type InheritedCall } from "@holdfast/engine";
+import {
+  fingerprintOf,
+  hashText,
+  neutralFingerprintOf,
+  type CarryOver,
+  type InheritedCall,
+} from "@holdfast/engine";
 import { completionIdOf, MessageType, type CallCommand, type OneWayCallCommand } from "@holdfast/protocol";
 
 import { entryOf, isNotification } from "./journal.ts";
@@ -38,15 +44,22 @@ export function carriedOver(journal: readonly ModelEntry[], carryOver: CarryOver
 }
 
 export function inheritedCall(
-  { inherited }: ModelInvocation,
+  { id, seedId, inherited }: ModelInvocation,
   command: CallCommand | OneWayCallCommand,
 ): InheritedCall | undefined {
   const { target, input } = fingerprintOf(command);
+  const hasIds = inherited?.calls.some((each) => each.neutral !== undefined) === true;
+  const neutral = (hasIds ? neutralFingerprintOf(command, { id, seedId }) : undefined) ?? {
+    target: NaN,
+    input: NaN,
+  };
   const calls =
-    command.idempotencyKey === undefined
-      ? (inherited?.calls.filter((each) => each.target === target) ?? [])
-      : [];
-  return calls.find((each) => each.input === input) ?? calls.find((each) => each.takesAnyInput);
+    inherited?.calls.filter((each) => each.target === target || each.neutral?.target === neutral.target) ??
+    [];
+  const call =
+    calls.find((each) => each.input === input || each.neutral?.input === neutral.input) ??
+    calls.find((each) => each.takesAnyInput);
+  return command.idempotencyKey === undefined || call?.isKept === true ? call : undefined;
 }
 
 export function useUp(caller: ModelInvocation, call: InheritedCall | undefined): void {

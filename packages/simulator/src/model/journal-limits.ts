@@ -4,7 +4,7 @@
  * margin).
  */
 
-import { isUndoName, MessageType, type JournalMessage } from "@holdfast/protocol";
+import { isUndoStep, MessageType, type JournalMessage } from "@holdfast/protocol";
 
 import { bytesOf, openOf } from "./journal.ts";
 import type { ModelInvocation, ModelState } from "./model-state.ts";
@@ -23,7 +23,7 @@ export function roomOf(
   { next, hasMargin = false }: { readonly next?: JournalMessage; readonly hasMargin?: boolean } = {},
 ): { readonly entries: number; readonly bytes: number } {
   const isUndoing = [...openOf(invocation).values(), next].some(
-    (command) => command?.type === MessageType.Run && isUndoName(command.name ?? ""),
+    (command) => command?.type === MessageType.Run && isUndoStep(command),
   );
   const isEnding =
     invocation.ending !== undefined ||

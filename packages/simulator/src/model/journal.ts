@@ -146,6 +146,7 @@ export function prefixOf(
   journal: readonly ModelEntry[],
   fromCommand: number,
   goesOn = false,
+  keepsSignals = false,
 ): Prefix | undefined {
   const commands = journal.filter((entry) => !isNotification(entry));
   if (fromCommand === 0 && !goesOn) return { entries: commands.slice(0, 1), unanswered: new Map() };
@@ -165,7 +166,8 @@ export function prefixOf(
     const answered = completionIdOf(entry.message);
     if (answered !== undefined) return unanswered.delete(answered);
     const isCancel = entry.message.type === MessageType.Signal && entry.message.index === CANCEL_SIGNAL;
-    return index < (isCancel ? last : end);
+    const isNote = entry.message.type === MessageType.Signal && entry.message.note !== undefined;
+    return index < (isCancel ? last : keepsSignals && !isNote ? journal.length : end);
   });
   return { entries, unanswered };
 }

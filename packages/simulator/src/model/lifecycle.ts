@@ -14,6 +14,7 @@ import { isInputRefusal, type InvocationStatus } from "@holdfast/engine";
 import {
   CANCEL_SIGNAL,
   completionIdOf,
+  DAY,
   isCommandType,
   MessageType,
   type CancelReason,
@@ -35,6 +36,7 @@ import {
 } from "./call-state.ts";
 import { isDeadlineOf, setDeadline, withTimeoutReason } from "./deadlines.ts";
 import { createFailureHandler, takePosition } from "./failure-handlers.ts";
+import { isNeededForRestart } from "./failure-retention.ts";
 import { answerType, entryOf, openOf, signalsNamed } from "./journal.ts";
 import { allowsStart, areOpen, bucketsOf, countStart, setTimers, takesSlot } from "./limit-buckets.ts";
 import { handlerBucketFor } from "./limit-rules.ts";
@@ -45,12 +47,14 @@ import { endRun } from "./schedule-state.ts";
 import {
   durationFor,
   followReplacement,
+  isSet,
   usesRestateSdk,
   restateVersionFor,
   serviceOf,
   manifestOf,
 } from "./services.ts";
 import { startText } from "./start-text.ts";
+import { checkOutdated } from "./state-validation.ts";
 import { closeExecutions, endStreams } from "./streams.ts";
 import {
   cancelsOwnCallees,
@@ -92,6 +96,7 @@ export function startAttempt(state: ModelState, invocation: ModelInvocation): vo
   closeExecutions(state, invocation, "withdrawn");
   stopWaiting(state, invocation);
   followReplacement(state, invocation);
+  if (checkOutdated(state, invocation)) return postpone(state, invocation, 0);
   if (isOverdue(state, invocation)) {
     invocation.status = "ready";
     return;
@@ -125,8 +130,8 @@ function run(state: ModelState, invocation: ModelInvocation): void {
 }
 
 /** Postpones the attempt of an invocation that is about to be stopped. The invocation keeps its lock and its slots. */
-function postpone(state: ModelState, invocation: ModelInvocation): void {
-  const due = state.now + POSTPONED_MS;
+function postpone(state: ModelState, invocation: ModelInvocation, ms = POSTPONED_MS): void {
+  const due = state.now + ms;
   invocation.status = "backing-off";
   invocation.isRetriedSoon = true;
   state.setTimer({ kind: "retry", id: invocation.id, completionId: 0, due: [due, due] });
@@ -302,13 +307,16 @@ export function promisesClosed({ service, key }: { readonly service: string; rea
 function retain(state: ModelState, invocation: ModelInvocation): void {
   const until = (name: Parameters<typeof durationFor>[2]): number =>
     latest(state.now + durationFor(state, invocation, name));
-  invocation.journalUntil = until("journalRetentionMs");
-  invocation.keptUntil =
+  const isExtended = isNeededForRestart(invocation) && !isSet(state, invocation, "journalRetentionMs");
+  invocation.journalUntil = isExtended ? latest(state.now + 7 * DAY) : until("journalRetentionMs");
+  const keyPeriod =
     invocation.target.kind === "run"
-      ? until("workflowRetentionMs")
+      ? "workflowRetentionMs"
       : invocation.idempotencyKey !== undefined
-        ? until("idempotencyRetentionMs")
-        : invocation.journalUntil;
+        ? "idempotencyRetentionMs"
+        : undefined;
+  invocation.keptUntil = keyPeriod === undefined ? invocation.journalUntil : until(keyPeriod);
+  invocation.outlivesKey = isExtended && keyPeriod !== undefined && !isSet(state, invocation, keyPeriod);
   expire(state, invocation);
 }
 
@@ -343,7 +351,8 @@ export function forgetInvocation(state: ModelState, invocation: ModelInvocation)
   state.invocations.delete(id);
   if (target.kind !== "run") return;
   const before = source.kind === "restart" ? state.invocations.get(source.id) : undefined;
-  if (before !== undefined) forgetInvocation(state, before);
+  const isReplaced = invocation.isOutdated === true && state.object(target).runId !== id;
+  if (before !== undefined && !isReplaced) forgetInvocation(state, before);
   const { runId, promises, holder } = state.object(target);
   if (runId !== id) return;
   if (holder !== undefined || serviceOf(state, target.service)?.manifest.kind === "object") {
@@ -493,6 +502,8 @@ export function killAndPush(state: ModelState, stack: Stack, invocation: ModelIn
 
 function killOnly(state: ModelState, invocation: ModelInvocation): void {
   abort(state, invocation);
+  // An invocation that is killed after its deadline counts as killed, not as timed out.
+  if (invocation.cancelReason === "timeout") delete invocation.cancelReason;
   recordOutcome(state, invocation, failure(409, "killed"));
 }
 

@@ -52,8 +52,15 @@ export type ModelInvocation = {
   readonly inputHash: number;
   readonly seedId: string;
   inherited: Inheritance | undefined;
+  isOutdated?: true;
+  /** The number of entries that a restart copied from its original. */
+  copiedEntries?: number;
   /** The id of the most recent restart of this invocation. */
   restartedAs?: string;
+  /** The id of the most recent restart that was outdated. */
+  outdatedRestart?: string;
+  /** The outcome and value that an operator recorded, by command. They count only while the journal is retained. */
+  outcomes?: Map<number, string>;
   /** The most recent scheduled start time, or 0 if the invocation was not delayed. */
   dueAt: number;
   status: InvocationStatus;
@@ -137,6 +144,9 @@ export type ModelInvocation = {
   /** The times until which the journal (`journalUntil`) and the outcome (`keptUntil`) are retained. */
   journalUntil: number;
   keptUntil: number;
+  /** True for a failure that is kept until `journalUntil`, although its key is released at `keptUntil`. */
+  outlivesKey?: boolean;
+  isKeyReleased?: true;
 };
 
 /**
@@ -308,6 +318,8 @@ export class ModelState {
   events: ModelEvent[] = [];
   eventWaits: ModelEventWait[] = [];
   eventPosition = 0;
+  /** The position of each topic's newest expired event. */
+  readonly expiredEvents = new Map<string, number>();
   cancelClock: Readonly<Record<number, number>> | undefined;
   /** The partitions that have been sent the current `cancelClock`. */
   clockSentTo: number[] = [];

@@ -16,7 +16,7 @@ import { fireEnding, cancelCall } from "./callees.ts";
 import { changeConfiguration, type Detail } from "./configuration.ts";
 import { runStack } from "./deferred-stops.ts";
 import { emit, expireEvent, startBatch } from "./events.ts";
-import { answer, startAttempt, startReady, cancel } from "./lifecycle.ts";
+import { answer, cancel, complete, startAttempt, startReady } from "./lifecycle.ts";
 import { payDebt, setTimers } from "./limit-buckets.ts";
 import { ModelState, Refused, type ModelEffect } from "./model-state.ts";
 import { patchState } from "./object-state.ts";
@@ -25,8 +25,10 @@ import { completePromise } from "./promises.ts";
 import { receive } from "./receive.ts";
 import { changeSchedule, followCode, tick } from "./schedules.ts";
 import { signal } from "./signals.ts";
-import { trim } from "./streams.ts";
+import { checkOutdated } from "./state-validation.ts";
+import { trim, trimStreams } from "./streams.ts";
 import { inputOf, invoke } from "./submit.ts";
+import { engineFailure } from "./texts.ts";
 import { forgetUnclaimed } from "./unclaimed.ts";
 
 export type ModelOutcome =
@@ -77,6 +79,8 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
       return completePromise(state, body);
     case "expire":
       return expireAll(state, body);
+    case "trim-streams":
+      return trimStreams(state, body);
     case "register-deployment":
     case "remove-deployment":
     case "update-deployment":
@@ -104,6 +108,13 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
       return;
     case "count-running":
       throw new Error("The model does not cover limit rules that span partitions");
+    case "forget-events":
+      for (const [topic, position] of body.events)
+        if (state.expiredEvents.get(topic) === position) state.expiredEvents.delete(topic);
+      return;
+    case "delete-events":
+    case "redeliver-event":
+      throw new Error("The model does not cover an operator's changes to events");
     case "restart-slice":
       throw new Error("The model covers only restarts that fit into one slice");
     default:
@@ -142,5 +153,10 @@ function fire(state: ModelState, key: string): void {
   else if (timer.kind === "deadline" && timer.completionId === 0) cancel(state, invocation, "", "timeout");
   else if (timer.kind === "deadline") cancelCall(state, invocation, timer.completionId, "timeout");
   else if (timer.kind === "expiry") expireWaiting(state, invocation);
-  else startAttempt(state, invocation);
+  else if (checkOutdated(state, invocation)) {
+    invocation.isOutdated = true;
+    const original = state.invocations.get(invocation.source.id);
+    if (original?.restartedAs === invocation.id) original.outdatedRestart = invocation.id;
+    complete(state, invocation, engineFailure(409, "restart-unsafe"));
+  } else startAttempt(state, invocation);
 }

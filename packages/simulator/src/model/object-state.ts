@@ -16,6 +16,7 @@ import {
   type ModelState,
 } from "./model-state.ts";
 import { serviceOf } from "./services.ts";
+import { noteWrite, stateFor } from "./state-validation.ts";
 
 type PatchState = Extract<RecordBody, { readonly kind: "patch-state" }>;
 type StateCommand = Extract<
@@ -65,17 +66,18 @@ export function accessState(
       return record();
     case MessageType.GetLazyState: {
       record();
-      const value = object.state.get(command.key);
+      const value = stateFor(state, invocation).get(command.key);
       const result = value === undefined ? ({ kind: "void" } as const) : ({ kind: "value", value } as const);
       return answer(state, invocation, command.completionId, result);
     }
     case MessageType.GetLazyStateKeys: {
       record();
-      const keys = [...object.state.keys()].sort();
+      const keys = [...stateFor(state, invocation).keys()].sort();
       return answer(state, invocation, command.completionId, { kind: "state-keys", keys });
     }
     default:
-      return write(state, object, command, record);
+      write(state, object, command, record);
+      return noteWrite(invocation, "key" in command ? command.key : undefined);
   }
 }
 
@@ -116,9 +118,10 @@ function sizeOf(entries: ReadonlyMap<string, Uint8Array>): number {
 export function patchState(state: ModelState, record: PatchState) {
   const { service, expectedVersion } = record;
   const kind = serviceOf(state, service)?.manifest.kind;
-  if (kind === undefined) throw new Refused("service-not-found");
-  if (kind === "service") throw new Refused("state-not-allowed");
   const object = state.object(record);
+  const hasState = state.settings.edition >= 8 && object.version > 0;
+  if (kind === undefined && !hasState) throw new Refused("service-not-found");
+  if (kind === "service" && !hasState) throw new Refused("state-not-allowed");
   const writer = state.invocations.get(object.holder ?? object.runId ?? "");
   if (writer?.status === "running") throw new Refused("state-in-use");
   if (expectedVersion !== -1 && expectedVersion !== object.version)
@@ -127,6 +130,7 @@ export function patchState(state: ModelState, record: PatchState) {
   if (record.entries.some(([, value]) => isTooLarge(state, value, after)))
     throw new Refused("limit-exceeded");
   if (record.clearsLists === true) object.lists.clear();
+  for (const name of record.removedLists ?? []) object.lists.delete(name);
   object.state = after;
   object.version += 1;
   return { version: object.version };

@@ -14,7 +14,7 @@ import { latest, Refused, type ModelInvocation, type ModelState } from "./model-
 import { awaitPromise } from "./promises.ts";
 import { madeProgress, pause as hold } from "./retry.ts";
 import { deploymentServing, requireVersion, serviceOf } from "./services.ts";
-import { cancelOne } from "./signals.ts";
+import { cancelOne, passSignalsOn } from "./signals.ts";
 import { submit } from "./submit.ts";
 
 type RecordOf<Kind extends RecordBody["kind"]> = Extract<RecordBody, { readonly kind: Kind }>;
@@ -44,6 +44,8 @@ export function act(state: ModelState, record: ActionRecord) {
       const invocation = state.live(record.id);
       return invocation.ending?.isWaiting === true ? endWait(state, invocation) : { unchanged: true };
     }
+    case "record-outcome":
+      return recordOutcome(state, record);
     default:
       return unreachable(record, "action without a case in model/operators.ts");
   }
@@ -136,7 +138,11 @@ function restart(state: ModelState, record: RecordOf<"restart">) {
   if (state.propagating.some(({ id }) => id === old.id || id === old.restartedAs))
     throw new Refused("invocation-not-completed");
   const newest = old.target.kind === "run" ? state.object(old.target).runId : undefined;
-  if (newest !== undefined && newest !== old.id) throw new Refused("restart-unsupported");
+  const previous = state.invocations.get(old.restartedAs ?? "");
+  const outdated = previous?.isOutdated === true ? previous : undefined;
+  if (old.isOutdated === true && old.source.kind === "restart") throw new Refused("restart-unsupported");
+  if (newest !== undefined && newest !== old.id && newest !== outdated?.id)
+    throw new Refused("restart-unsupported");
   if (old.journal.length === 0) throw new Refused("journal-gone");
   const commands = old.journal.filter((entry) => !isNotification(entry)).length;
   if (fromCommand >= commands || (fromCommand === 0 && record.result !== undefined))
@@ -151,6 +157,7 @@ function restart(state: ModelState, record: RecordOf<"restart">) {
     carriedOver(old.journal, carryOver),
     fromCommand,
     carryOver?.inherited.seedId !== undefined,
+    carryOver?.keepsSignals,
   );
   const prefix =
     recorded === undefined || record.result === undefined ? recorded : withResult(recorded, record.result);
@@ -174,6 +181,7 @@ function restart(state: ModelState, record: RecordOf<"restart">) {
     journal: entries.map((entry) => ({ ...entry, attempt: 0 })),
     prepare: (invocation) => {
       invocation.isSent = isDetached(old);
+      invocation.copiedEntries = entries.length;
       invocation.hasRequestedDeployment = deployment !== undefined;
       for (const [completionId, command] of unanswered) askAgain(state, invocation, completionId, command);
     },
@@ -183,6 +191,8 @@ function restart(state: ModelState, record: RecordOf<"restart">) {
     eventsAfter: old.eventsAfter,
     lists: old.lists,
   });
+  if (outdated !== undefined && carryOver?.inherited.takesSignals === true)
+    passSignalsOn(state, outdated, newId);
   old.restartedAs = newId;
   return { id: newId };
 }
@@ -211,6 +221,24 @@ function askAgain(
   }
 }
 
+/** Stores an operator's statement about a command, unless a restart has taken over the invocation's work. */
+function recordOutcome(state: ModelState, { id, command, outcome, result }: RecordOf<"record-outcome">) {
+  const invocation = state.invocation(id);
+  if (invocation.status !== "completed") throw new Refused("invocation-not-completed");
+  const isOutdatedRestart = invocation.isOutdated === true && invocation.source.kind === "restart";
+  if (isOutdatedRestart || invocation.restartedAs !== invocation.outdatedRestart)
+    throw new Refused("outcome-not-recordable");
+  if (invocation.journal.length === 0) throw new Refused("journal-gone");
+  if (command === 0 || command >= invocation.journal.filter((entry) => !isNotification(entry)).length)
+    throw new Refused("outcome-not-recordable");
+  const value =
+    outcome === "done" && result.kind === "value" ? Buffer.from(result.value).toString("base64") : "-";
+  invocation.outcomes ??= new Map();
+  if (invocation.outcomes.get(command) === `${outcome} ${value}`) return { unchanged: true };
+  invocation.outcomes.set(command, `${outcome} ${value}`);
+  return undefined;
+}
+
 function purge(state: ModelState, { id, journalOnly }: RecordOf<"purge">): void {
   const invocation = state.invocation(id);
   if (invocation.status !== "completed") throw new Refused("invocation-not-completed");
@@ -233,6 +261,15 @@ export function expireAll(state: ModelState, { ids, budget }: RecordOf<"expire">
 
 function removes(state: ModelState, invocation: ModelInvocation, budget: boolean): boolean {
   const hasHeir = heirOf(state, invocation) !== undefined;
+  const { outlivesKey = false, journal, journalUntil, keptUntil } = invocation;
+  if (outlivesKey && journal.length > 0 && journalUntil > state.now && !budget) {
+    if (keptUntil > state.now || invocation.isKeyReleased === true) return false;
+    if (hasHeir) invocation.keptUntil = latest(state.now + DAY_MS);
+    else invocation.isKeyReleased = true;
+    return false;
+  }
+  // A failure whose journal was purged after it had released its key is not due before its journal would have been.
+  if (invocation.isKeyReleased === true && journalUntil > state.now && !budget) return false;
   if (hasHeir && invocation.keptUntil <= state.now) {
     invocation.keptUntil = latest(state.now + DAY_MS);
     invocation.journalUntil = invocation.keptUntil;

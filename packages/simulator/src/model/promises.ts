@@ -14,7 +14,8 @@ import {
 } from "@holdfast/protocol";
 
 import type { ObjectAddress } from "../object-name.ts";
-import { answer, hasBegun, promisesClosed } from "./lifecycle.ts";
+import { hasReleasedKey } from "./failure-retention.ts";
+import { answer, forgetInvocation, hasBegun, promisesClosed } from "./lifecycle.ts";
 import { Refused, violation, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { usesRestateSdk, serviceOf } from "./services.ts";
 import { engineFailure } from "./texts.ts";
@@ -33,6 +34,7 @@ export function accessPromise(
   const isShared = target.kind === "shared" && serviceOf(state, target.service)?.manifest.kind === "workflow";
   if (target.kind !== "run" && !isShared) throw violation();
   record();
+  if (command.type === MessageType.CompletePromise) forgetReleasedRun(state, target);
   const { key: name, completionId } = command;
   const result = state.object(target).promises.get(name)?.result;
   const run = state.invocations.get(state.object(target).runId ?? "");
@@ -64,6 +66,12 @@ export function awaitPromise(
   else promiseOf(state, target, name).waiters.push({ id, completionId });
 }
 
+/** Once a failed run has released its key, a promise belongs to the next run. */
+function forgetReleasedRun(state: ModelState, workflow: ObjectAddress): void {
+  const run = state.invocations.get(state.object(workflow).runId ?? "");
+  if (run !== undefined && hasReleasedKey(state, run)) forgetInvocation(state, run);
+}
+
 function hasCompleted(state: ModelState, workflow: ObjectAddress): boolean {
   return state.invocations.get(state.object(workflow).runId ?? "")?.status === "completed";
 }
@@ -93,10 +101,12 @@ function settle(state: ModelState, workflow: ObjectAddress, name: string, result
 /** Settles a promise for an external caller. This works for any workflow key, even if the workflow has not been started. */
 export function completePromise(state: ModelState, workflow: CompletePromise) {
   const { service, name, result } = workflow;
-  const { runId, promises } = state.object(workflow);
   const manifest = serviceOf(state, service)?.manifest;
-  if (manifest === undefined && runId === undefined) throw new Refused("service-not-found");
+  if (manifest === undefined && state.object(workflow).runId === undefined)
+    throw new Refused("service-not-found");
   if (manifest !== undefined && manifest.kind !== "workflow") throw new Refused("promise-not-found");
+  forgetReleasedRun(state, workflow);
+  const { runId, promises } = state.object(workflow);
   const settled = promises.get(name)?.result;
   if (settled !== undefined) return { existed: true, unchanged: true, result: settled };
   // A run that was cancelled before it started has released its key.

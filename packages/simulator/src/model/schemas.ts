@@ -3,7 +3,7 @@
  * same extra journal capacity as an undo step.
  */
 
-import { MessageType, SCHEMA_SIGNAL, UNDO_PREFIX, type ProposeSchemaNoteMessage } from "@holdfast/protocol";
+import { MessageType, SCHEMA_SIGNAL, type ProposeSchemaNoteMessage } from "@holdfast/protocol";
 
 import { roomOf } from "./journal-limits.ts";
 import { notify } from "./lifecycle.ts";
@@ -14,7 +14,7 @@ export function noteSchema(
   invocation: ModelInvocation,
   { note, result }: ProposeSchemaNoteMessage,
 ): void {
-  const undo = { type: MessageType.Run, completionId: 1, name: UNDO_PREFIX } as const;
+  const undo = { type: MessageType.Run, completionId: 1, role: "undo" } as const;
   const { entries, bytes } = roomOf(state, invocation, { next: undo, hasMargin: true });
   if (entries <= 0 || bytes <= 0) throw new Unacceptable("journal-too-long", true);
   notify(state, invocation, { type: MessageType.Signal, index: SCHEMA_SIGNAL, note, result }, "handler");

@@ -151,6 +151,15 @@ export function durationFor(state: ModelState, invocation: ModelInvocation, name
   return said.find((value) => Number.isFinite(value)) ?? state.settings[name];
 }
 
+/** Returns true if the period is set for the handler, its service or the server. */
+export function isSet(state: ModelState, invocation: ModelInvocation, name: Durations): boolean {
+  return (
+    optionsFor(state, invocation).some((options) => Number.isFinite(options[name])) ||
+    state.settings[name] !== 24 * 3_600_000 ||
+    state.settings.explicitRetentions?.includes(name) === true
+  );
+}
+
 /** Returns the retention of a workflow that has no run yet. */
 export function workflowRetention(state: ModelState, name: string): number {
   const service = serviceOf(state, name);

@@ -46,6 +46,15 @@ export function applySignal(state: ModelState, message: MessageOf<"signal">): vo
   if (!isFull(state, target)) deliverSignal(state, target, index, name, result, sender);
 }
 
+/** Sends the signals that an outdated restart received to the restart `id`, which replaces it. */
+export function passSignalsOn(state: ModelState, outdated: ModelInvocation, id: string): void {
+  for (const { message, cause: sender } of outdated.journal.slice(outdated.copiedEntries)) {
+    if (message.type !== MessageType.Signal) continue;
+    const { index, signalName: name, result } = message;
+    applySignal(state, { kind: "signal", id, index, name, result, sender });
+  }
+}
+
 function receiverOf(state: ModelState, id: string): string {
   const addressed = state.invocations.get(id);
   return addressed === undefined ? id : (heirOf(state, addressed)?.id ?? id);

@@ -3,6 +3,7 @@
 import { openOf, recordedOn } from "./journal.ts";
 import type { ModelInvocation, ModelState } from "./model-state.ts";
 import { hasLazyState } from "./services.ts";
+import { stateFor } from "./state-validation.ts";
 import { textOf } from "./texts.ts";
 
 /** Describes the data that an attempt starts with. */
@@ -20,7 +21,7 @@ export function startText(state: ModelState, invocation: ModelInvocation): strin
     knownEntries: journal.length,
     retryCount: failuresSinceCommand,
     steps,
-    state: isPartial ? [] : [...state.object(target).state],
+    state: isPartial ? [] : [...stateFor(state, invocation)],
     recordedOn: recorded === deployment ? "" : recorded,
   });
 }

@@ -12,6 +12,7 @@ export type ModelStream = {
   readonly pages: ModelStreamEntry[][];
   retentionMs: number;
   bytesMax: number;
+  keepFailed: boolean;
   /** The open executions of each in-flight writer, by completion id. */
   readonly writers: Map<string, Map<number, number>>;
 };

@@ -10,8 +10,9 @@
  * The limits on the number of streams and writers are not modeled.
  */
 
-import { defaultFoldSettings, streamKey, type SequenceEntry } from "@holdfast/engine";
+import { defaultFoldSettings, streamKey, type RecordBody, type SequenceEntry } from "@holdfast/engine";
 import {
+  cancelReasonOf,
   flowProblem,
   STREAM_ITEM_BYTES_MAX,
   STREAM_RETENTION_MS_MIN,
@@ -31,7 +32,7 @@ const EMPTY = new Uint8Array(0);
 export function write(
   state: ModelState,
   invocation: ModelInvocation,
-  { key: name, scope, items, retentionMs, bytesMax }: StreamWrite,
+  { key: name, scope, items, retentionMs, bytesMax, keepFailed }: StreamWrite,
   step: number,
   record: () => void = () => {},
 ): void {
@@ -49,6 +50,7 @@ export function write(
   const tag = step === 0 ? 0 : (executions.get(step) ?? stream.entries.length + 1);
   if (step !== 0) executions.set(step, tag);
   stream.bytesMax = bytesMax || stream.bytesMax;
+  if (state.settings.edition >= 8) stream.keepFailed = keepFailed ?? stream.keepFailed;
   if (retentionMs !== 0 && retentionMs !== stream.retentionMs) {
     stream.retentionMs = retentionMs;
     state.clearTimers(({ id }) => id === key);
@@ -65,6 +67,7 @@ function create(state: ModelState, key: string): ModelStream {
     pages: [],
     retentionMs: 0,
     bytesMax: 0,
+    keepFailed: false,
     writers: new Map(),
   };
   state.streams.set(key, stream);
@@ -84,7 +87,9 @@ export function closeExecutions(
     const closed = [...executions].filter(([each]) => each === (step ?? each));
     if (stream === undefined || closed.length === 0) continue;
     for (const [each] of closed) executions.delete(each);
-    const entries = closed.map(([, tag]) => ({ kind, writer, tag, value: EMPTY }));
+    const closing: SequenceEntry["kind"] =
+      kind === "withdrawn" && stream.keepFailed ? "execution-failed" : kind;
+    const entries = closed.map(([, tag]) => ({ kind: closing, writer, tag, value: EMPTY }));
     append(state, key, stream, entries);
   }
 }
@@ -100,6 +105,8 @@ export function endStreams(state: ModelState, invocation: ModelInvocation, resul
 
 function outcomeOf({ cancel }: ModelInvocation, result: Result): SequenceEntry["kind"] {
   if (result.kind !== "failure") return "succeeded";
+  const reason = cancelReasonOf(result.failure);
+  if (reason !== undefined) return ["request", "caller", "callee"].includes(reason) ? "cancelled" : "failed";
   const { code, message } = result.failure;
   const isRequested =
     code === 409
@@ -136,6 +143,30 @@ export function trim(state: ModelState, key: string): void {
   while (stream.pages.length > 0 && removalTime(state, stream) <= state.now) stream.pages.shift();
   if (stream.pages.length > 0) setTimer(state, key, stream);
   else if (stream.writers.size === 0) state.streams.delete(key);
+}
+
+/** Deletes the entries of streams, or runs their timers early. */
+export function trimStreams(
+  state: ModelState,
+  { keys, cause }: Extract<RecordBody, { kind: "trim-streams" }>,
+) {
+  let removed = 0;
+  for (const key of keys) {
+    const stream = state.streams.get(key);
+    if (stream === undefined || stream.pages.length === 0) continue;
+    if (cause === "budget" && (stream.retentionMs > 0 || stream.writers.size > 0)) continue;
+    removed += 1;
+    state.clearTimers(({ id }) => id === key);
+    if (cause !== "retention") {
+      state.takeNumber();
+      stream.pages.length = 0;
+    }
+    const isKept = cause !== "retention" && stream.writers.size === 0 && stream.createdAt === state.now;
+    if (isKept)
+      state.setTimer({ kind: "stream", id: key, completionId: 0, due: [state.now + 1, state.now + 1] });
+    else trim(state, key);
+  }
+  return removed === 0 ? { unchanged: true } : { removed };
 }
 
 function setTimer(state: ModelState, key: string, stream: ModelStream): void {

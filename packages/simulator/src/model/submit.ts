@@ -12,6 +12,7 @@ import { becomeDue, debounced, replaceEarlier, supersedeIfObsolete } from "./adm
 import { cancelKeyFor } from "./cancel-keys.ts";
 import { cancelIfMatched } from "./cancel-on.ts";
 import { stopUnstarted } from "./deferred-stops.ts";
+import { hasReleasedKey } from "./failure-retention.ts";
 import { entryOf } from "./journal.ts";
 import { forgetInvocation, hasBegun } from "./lifecycle.ts";
 import { latest, Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
@@ -49,6 +50,8 @@ export function existing(
   target: Invoke["target"],
 ): ModelInvocation | undefined {
   const known = withKeyOf(state, id, target);
+  if (known !== undefined && hasReleasedKey(state, known)) return undefined;
+  if (known?.restartedAs !== undefined && state.settings.edition >= 8) return known;
   return known?.status === "completed" && !hasBegun(known) && known.isReplaced !== true ? undefined : known;
 }
 

@@ -101,12 +101,15 @@ export function viewInvocation(state: ModelState, invocation: ModelInvocation): 
     "recorded on": isLive ? recordedOn(invocation) : undefined,
     "missing replies": isLive ? undefined : invocation.requests.length,
     "next removal": isLive ? undefined : nextExpiry(invocation),
+    outcomes:
+      journal.length === 0 ? "" : sorted([...(invocation.outcomes ?? [])].map((each) => each.join(" "))),
     ...journalParts(journal.map((entry) => ({ ...entry, text: messageText(entry.message) }))),
   });
 }
 
 /** Returns the window for the next retention check. The check may come early if the journal was purged in the meantime. */
-function nextExpiry({ journal, journalUntil, keptUntil }: ModelInvocation): Window {
+function nextExpiry({ journal, journalUntil, keptUntil, isKeyReleased }: ModelInvocation): Window {
+  if (isKeyReleased === true) return [journalUntil, journalUntil];
   const first = Math.min(journalUntil, keptUntil);
   return [first, journal.length === 0 ? keptUntil : first];
 }
@@ -136,6 +139,11 @@ export function viewRow(tables: Tables, row: Readonly<Invocation>): Fields {
     "recorded on": isLive ? row.recordedOn : undefined,
     "missing replies": isLive ? undefined : (row.extras?.unconfirmed?.count ?? 0),
     "next removal": isLive ? undefined : [row.nextRemovalAt, row.nextRemovalAt],
+    outcomes: sorted(
+      (row.extras?.outcomes ?? []).map(
+        ({ command, outcome, value = "-" }) => `${command} ${outcome} ${value}`,
+      ),
+    ),
     ...journalParts(tables.journal(row).map((entry) => ({ ...entry, text: entryText(entry) }))),
   });
 }

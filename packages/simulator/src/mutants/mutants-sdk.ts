@@ -32,8 +32,8 @@ export const sdkMutants: readonly Mutant[] = [
     theme: "since",
     breaks: "ctx.since returns false for a new invocation if its note was lost in a crash.",
     file: "packages/sdk/src/context/since.ts",
-    find: "this.#new.has(name) && session.isWithin",
-    replace: "session.isWithin",
+    find: "mayFollowOtherCode(session.start) &&",
+    replace: "",
   },
   {
     name: "changed-schema-draws-again",
@@ -66,9 +66,9 @@ export const sdkMutants: readonly Mutant[] = [
   {
     name: "step-failures-forgotten",
     breaks: "A step's failure count is reset in each attempt, so its retries never run out.",
-    file: `${REPLAY}session.ts`,
-    find: "failures: valueFor(this.start.stepFailures, completionId),",
-    replace: "failures: 0,",
+    file: `${REPLAY}run-step.ts`,
+    find: "this.failures = valueFor(steps.start.stepFailures, step.completionId);",
+    replace: "this.failures = 0;",
   },
   {
     name: "undo-beside-its-step",
@@ -160,7 +160,7 @@ export const sdkMutants: readonly Mutant[] = [
     name: "lazy-state-taken-for-empty",
     breaks: "With lazy state, a handler treats its state as empty.",
     file: "packages/engine/src/rules/attempt-start.ts",
-    find: "partialState: !keyed || settings.lazyState,",
+    find: "partialState: !isEager,",
     replace: "partialState: !keyed,",
   },
   {

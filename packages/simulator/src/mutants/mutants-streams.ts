@@ -59,14 +59,14 @@ const MUTANTS: ReadonlyArray<Omit<Mutant, "theme">> = [
     name: "events-before-the-wait-are-lost",
     breaks: "A wait does not see an event that arrived between the creation of its invocation and the wait.",
     file: `${ENGINE}rules/event-waits.ts`,
-    find: "request.after || startPosition(row) -",
-    replace: "request.after || tables.events.log.position -",
+    find: "const since = startPosition(row) -",
+    replace: "const since = tables.events.log.position -",
   },
   {
     name: "events-are-received-twice",
     breaks: "Every wait of an invocation receives the first event again.",
     file: "packages/sdk/src/context/events.ts",
-    find: "topic.after = position;",
+    find: "topic.after = received.position;",
     replace: "",
   },
   {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { ANY, expectedOutcome, isExpected } from "./expected-outcome.ts";
+import { ANY, expectedOutcome, isExpected, withoutSkippedUndos } from "./expected-outcome.ts";
 import type { Node, Program } from "./program.ts";
 
 const value: Node = { kind: "run", plan: "value", times: 0, ms: 0 };
@@ -82,5 +82,24 @@ describe("the expected outcome of a program", () => {
     assert.ok(!isExpected({ value: ["0"] }, { failure: "0" }));
     assert.ok(isExpected({ value: ["0"], failure: ANY }, { failure: "Cancelled" }));
     assert.ok(!isExpected({ failure: "this" }, { failure: "that" }));
+  });
+});
+
+describe("a note about a skipped undo", () => {
+  const note = ' (step "step 0" may have taken effect and was not undone)';
+  const undoable = program({ kind: "run", plan: "exhausted", times: 1, ms: 0, undo: "slow" });
+
+  it("is accepted for a failing step with an undo function, also in a callee", () => {
+    assert.deepEqual(withoutSkippedUndos(undoable, { failure: `failed${note}` }), { failure: "failed" });
+    assert.deepEqual(withoutSkippedUndos(program(call(undoable)), { value: [[`caught${note}`]] }), {
+      value: [["caught"]],
+    });
+  });
+
+  it("is not accepted for any other step", () => {
+    const outcome = { failure: `failed${note}` };
+    const succeeds: Node = { kind: "run", plan: "value", times: 0, ms: 0, undo: "slow" };
+    for (const other of [program(refused), program(succeeds), program(value, ...undoable.body)])
+      assert.deepEqual(withoutSkippedUndos(other, outcome), outcome);
   });
 });

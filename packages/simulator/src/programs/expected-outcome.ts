@@ -57,21 +57,59 @@ function matches(pattern: unknown, value: unknown): boolean {
  */
 function endingOfProgram({ body }: Program): Ending {
   const ending = endingOf(body, "");
-  const nodes = ownNodes(body);
+  const nodes = ownNodes(body, "").map(({ node }) => node);
   const mayFail = (node: Node): boolean =>
     node.kind === "unstable" || (node.kind === "throw" && node.error !== "terminal");
   if (!nodes.some(({ kind }) => kind === "cancel-self") || !nodes.some(mayFail)) return ending;
   return { ...ending, failure: eitherFailure(ending.failure, "Cancelled") ?? ANY };
 }
 
+type PlacedNode = { readonly node: Node; readonly place: string };
+
 /** Returns the nodes that one invocation runs, excluding those of its callees. */
-function ownNodes(body: readonly Node[]): Node[] {
-  return body.flatMap((node) => {
-    if (node.kind === "branches") return ownNodes(node.branches.flat());
-    if (node.kind === "overlap") return ownNodes([node.first, ...node.meanwhile]);
-    if (node.kind === "loop") return ownNodes(node.body);
-    if (node.kind === "try") return ownNodes([...node.body, ...(node.rescue ?? []), ...(node.always ?? [])]);
-    return [node];
+function ownNodes(body: readonly Node[], place: string): PlacedNode[] {
+  return body.flatMap((node, index) => leavesOf(node, within(place, index)));
+}
+
+function leavesOf(node: Node, place: string): PlacedNode[] {
+  const part = (body: readonly Node[] | undefined, name: string | number): PlacedNode[] =>
+    ownNodes(body ?? [], within(place, name));
+  if (node.kind === "branches") return node.branches.flatMap(part);
+  if (node.kind === "overlap")
+    return [...leavesOf(node.first, within(place, "first")), ...ownNodes(node.meanwhile, place)];
+  if (node.kind === "loop")
+    return Array.from({ length: node.times }, (_, round) => part(node.body, `r${round}`)).flat();
+  if (node.kind === "try")
+    return [...part(node.body, "try"), ...part(node.rescue, "catch"), ...part(node.always, "always")];
+  return [{ node, place }];
+}
+
+const SKIPPED_UNDOS =
+  / \(steps? ("[^"]*"(?:, "[^"]*")*)(?:, …)? may have taken effect and (?:was|were) not undone\)/g;
+
+/**
+ * Removes the notes about skipped undos from the failure messages in an outcome, including those that a caller caught. Whether a
+ * step's outcome is unknown depends on crashes and timing. A note stays, and so fails the comparison, unless every step that it
+ * names fails and has an undo function.
+ */
+export function withoutSkippedUndos(program: Program, outcome: Outcome): Outcome {
+  const allowed = new Set(failingStepsWithUndo(program));
+  const inText = (text: string): string =>
+    text.replaceAll(SKIPPED_UNDOS, (note, names: string) =>
+      (JSON.parse(`[${names}]`) as string[]).every((name) => allowed.has(name)) ? "" : note,
+    );
+  const inValue = (value: unknown): unknown => {
+    if (Array.isArray(value)) return value.map(inValue);
+    return typeof value === "string" ? inText(value) : value;
+  };
+  return "failure" in outcome ? { failure: inText(outcome.failure) } : { value: inValue(outcome.value) };
+}
+
+function failingStepsWithUndo({ body }: Program): string[] {
+  return ownNodes(body, "").flatMap(({ node, place }) => {
+    if (node.kind === "call" || node.kind === "send") return failingStepsWithUndo(node.program);
+    if (node.kind !== "run" || node.undo === undefined) return [];
+    return "failure" in endingOfRun(node, place) ? [stepName(node, place).toWellFormed()] : [];
   });
 }
 

@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 import { createRandom } from "../random.ts";
 import { World } from "../testing/programs-world.ts";
 import type { ProgramOptions } from "./draft.ts";
-import { expectedOutcome, isExpected } from "./expected-outcome.ts";
+import { expectedOutcome, isExpected, withoutSkippedUndos } from "./expected-outcome.ts";
 import { generateProgram } from "./generate.ts";
 import type { Program } from "./program.ts";
 
@@ -34,7 +34,7 @@ function checkBatch(world: World, seed: string, submitted: readonly Submitted[])
     const expected = expectedOutcome(program);
     const outcome = world.outcome(id);
     assert.ok(
-      expected === undefined || isExpected(expected, outcome),
+      expected === undefined || isExpected(expected, withoutSkippedUndos(program, outcome)),
       `${seed}, program ${index}: ${JSON.stringify(outcome)}\ninstead of ${show(expected)}\n${JSON.stringify(program)}`,
     );
   }

@@ -35,7 +35,6 @@ export type HandlerMachine = {
   readonly sessionsMax: number;
   readonly creditBytes: number;
   readonly takesPassed: boolean;
-  readonly takesFailures: boolean;
   /** True if other processes serve the same address. */
   readonly hasReplicas: boolean;
   readonly lifetime: Lifetime;
@@ -72,13 +71,9 @@ export class HandlerProcess {
     this.lifetime = machine.lifetime;
     const definitions = definitionsIn(services);
     // Enable `takesPassed` only on request. A longer Start message would be split at different offsets, which would change
-    // the runs of seeds that do not use `ctx.since`. Likewise, only strict handlers need `takesFailures`.
+    // the runs of seeds that do not use `ctx.since`. No simulated handler needs `takesFailures`.
     const { takesPassed: _, takesFailures: _unused, ...manifest } = endpointManifest(definitions, ["native"]);
-    this.manifest = {
-      ...manifest,
-      ...(machine.takesPassed && { takesPassed: true }),
-      ...(machine.takesFailures && { takesFailures: true }),
-    };
+    this.manifest = machine.takesPassed ? { ...manifest, takesPassed: true } : manifest;
     this.#programs = new ProgramTable(definitions);
     const clock = processClock(scheduler, wall, this.lifetime);
     this.#environment = systemEnvironment(

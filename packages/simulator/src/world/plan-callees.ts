@@ -25,11 +25,7 @@ export function withCallees(random: Random, plan: Plan): Plan {
     for (const kind of ["cancel", "cancel", "abandon-calls"] as const)
       if (random.chance(0.35)) add(at + random.below(random.pick([100, 3_000])), { kind, of });
   }
-  return {
-    ...plan,
-    tuning: { ...plan.tuning, takesFailures: true },
-    operations: operations.sort((a, b) => a.at - b.at || a.id - b.id),
-  };
+  return { ...plan, operations: operations.sort((a, b) => a.at - b.at || a.id - b.id) };
 }
 
 /** The outcomes of the trees are not predictable, because they depend on when a cancellation arrives. */

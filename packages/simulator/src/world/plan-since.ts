@@ -17,7 +17,9 @@ export function withSince(random: Random, plan: Plan): Plan {
     if (name === "branches") return (value as ReadonlyArray<readonly Node[]>).map(asking);
     return name === "body" ? asking(value as readonly Node[]) : value;
   };
-  const operations = plan.operations.map((operation) =>
+  // After a crash, the result can be false on another deployment, because that deployment may have other code.
+  const oneDeployment = plan.operations.filter((each) => each.kind !== "register" || each.version === 1);
+  const operations = oneDeployment.map((operation) =>
     // An idempotency key is bound to one request, so its program must not change.
     operation.kind === "submit" && operation.idempotencyKey === undefined
       ? { ...operation, program: JSON.parse(JSON.stringify(operation.program), put) as Program }

@@ -27,8 +27,6 @@ export type Tuning = {
   readonly sessionsMax: number;
   /** If set, handlers are told how far earlier attempts got, as they are in production. */
   readonly takesPassed?: true;
-  /** Set if the plan has strict handlers, which need this flag in the manifest. */
-  readonly takesFailures?: true;
   /** If set, the deployments include the subscribers, and the invariants of streams, lists and events are checked. */
   readonly hasStreams?: true;
   /** The number of handler processes at each address. Defaults to 1. */

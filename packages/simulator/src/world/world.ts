@@ -231,7 +231,6 @@ export class World {
       sessionsMax: tuning.sessionsMax,
       creditBytes: tuning.creditBytes,
       takesPassed: tuning.takesPassed === true,
-      takesFailures: tuning.takesFailures === true,
       hasReplicas: (tuning.replicas ?? 1) > 1,
       lifetime,
     });

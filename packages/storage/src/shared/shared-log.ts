@@ -436,7 +436,12 @@ export class SharedLog implements PartitionLog {
     const isLed = newest?.epoch === end.epoch && newest.kind !== "end";
     if (!isLed || first > position) return "fenced";
     const [stored] = await readWhole(this.#store, position);
-    if (stored?.mark !== end.mark)
+    if (stored === undefined) {
+      // A newer leader can trim the entry after the range was read.
+      await this.#requireTrimmed(position);
+      return "fenced";
+    }
+    if (stored.mark !== end.mark)
       throw damaged(
         position,
         "it contains an entry that is attributed to this server, but that this server did not write",

@@ -82,6 +82,15 @@ export class MemoryStore implements CheckpointStore {
     return rows;
   }
 
+  sizes(
+    table: "objects" | "meta",
+    after: string,
+    to: string,
+    limit: number,
+  ): Array<readonly [string, number]> {
+    return this.scan(table, `${after}\u0000`, to, limit).map(([key, { length }]) => [key, length]);
+  }
+
   findInvocations(query: InvocationQuery): InvocationHit[] {
     const all = this.#invocations().map(({ id, columns }) => ({
       id,

@@ -143,6 +143,21 @@ export class SqliteStore implements CheckpointStore {
     );
   }
 
+  sizes(
+    table: "objects" | "meta",
+    after: string,
+    to: string,
+    limit: number,
+  ): Array<readonly [string, number]> {
+    const sql = `SELECT ${selectKey()}, length(value) AS bytes FROM ${table} WHERE key > ? AND key < ? ORDER BY key LIMIT ?`;
+    const rows = this.#reading({ table }, () => this.#statement(sql).all(after, to, limit));
+    return rows.map((row) => [keyOf(row), Number(row["bytes"])]);
+  }
+
+  makeRoom(): void {
+    this.#thread?.makeRoom();
+  }
+
   #scanInvocations(from: string, to: string, limit: number): Array<readonly [string, Uint8Array]> {
     const sql = "SELECT id FROM invocations WHERE id >= ? AND id < ? ORDER BY id LIMIT ?";
     const rows = this.#statement(sql).all(from, to, Math.max(0, limit));

@@ -72,6 +72,10 @@ export class StoreThread {
     await this.#ask({ kind: "settle" }, "commit to").catch(() => undefined);
   }
 
+  makeRoom(): void {
+    this.#post({ kind: "make-room" });
+  }
+
   /** Starts a copy. Resolves with undefined if a query currently prevents it. */
   async beginCopy(file: number): Promise<ReplyOf<"copy">["begun"]> {
     return ((await this.#ask({ kind: "copy", file }, "copy")) as ReplyOf<"copy">).begun;

@@ -14,6 +14,8 @@ export type StoreRequest =
   /** Discards the writes since the last commit. This request gets no reply. */
   | { readonly kind: "abandon" }
   | { readonly kind: "settle" }
+  /** Shrinks the file, however few pages are free. This request gets no reply. */
+  | { readonly kind: "make-room" }
   /** Starts a copy of the file with the descriptor `file`. It must be sent between commits. */
   | { readonly kind: "copy"; readonly file: number }
   | { readonly kind: "copy-next" }
@@ -74,8 +76,7 @@ function main(options: StoreWorkerOptions): void {
   port.on("message", (request: StoreRequest) => {
     switch (request.kind) {
       case "write":
-        attempt((open) => open.write(request.block));
-        return;
+        return attempt((open) => open.write(request.block));
       case "commit": {
         attempt((open) => open.commit(request.appliedPosition));
         const reply: StoreReply = failure ?? { kind: "committed" };
@@ -92,17 +93,17 @@ function main(options: StoreWorkerOptions): void {
         // The WAL checkpoint is optional, so ignore its failure. If the disk is really failing, the next commit reports it.
         failure = undefined;
         port.postMessage({ kind: "settled" } satisfies StoreReply);
-        shrinkSoon();
-        return;
+        return shrinkSoon();
+      case "make-room":
+        writer?.requestRoom();
+        return shrinkSoon();
       case "copy":
       case "copy-next":
-        answerCopy(port, request, opened, options.path);
-        return;
+        return answerCopy(port, request, opened, options.path);
       case "copy-end":
         writer?.endCopy();
         // Resume shrinking, which was suspended during the copy.
-        shrinkSoon();
-        return;
+        return shrinkSoon();
       case "close":
         clearTimeout(shrinking);
         writer?.close();

@@ -26,6 +26,9 @@ const FREE_SHARE_MIN = 0.05;
 const FREE_PAGES_MIN = 4096;
 /** The number of pages (4 MiB) released in one transaction. A commit may have to wait for that transaction. */
 const SHRINK_PAGES = 1024;
+/** The pages of one step on a nearly full disk, where each moved page needs space in the write-ahead log. */
+const ROOM_PAGES = 256;
+const SQLITE_FULL = 13;
 
 const INSERT_INVOCATION = `
   INSERT INTO invocations VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (id) DO NOTHING`;
@@ -104,6 +107,7 @@ export class StoreWriter {
   /** The groups of the current transaction. Undefined between transactions. */
   #groups: Groups | undefined;
   #completedBytes = 0;
+  #needsRoom = false;
   #isShrinking = false;
   #copy: StoreCopy | undefined;
   /**
@@ -225,6 +229,11 @@ export class StoreWriter {
     this.#copy = undefined;
   }
 
+  /** Makes the next steps of `shrink` return all free pages, and keep the write-ahead log short. For a nearly full disk. */
+  requestRoom(): void {
+    this.#needsRoom = true;
+  }
+
   /**
    * Returns some free pages to the file system if many are free. Returns true if there is more to do. Does nothing while a
    * commit or a copy is in progress. Each step is a transaction that moves pages but changes no rows.
@@ -232,6 +241,11 @@ export class StoreWriter {
   shrink(): boolean {
     if (this.#groups !== undefined || this.#copy !== undefined) return false;
     const free = this.#pages("freelist_count");
+    if (this.#needsRoom) {
+      if (free > 0) this.#database.exec(`PRAGMA incremental_vacuum(${ROOM_PAGES})`);
+      this.#withoutWaiting(() => (this.#needsRoom = this.#moveLogIfPossible() && free > 0));
+      return this.#needsRoom;
+    }
     const share = free / this.#pages("page_count");
     if (!this.#isShrinking && (share < FREE_SHARE_MAX || free < FREE_PAGES_MIN)) return false;
     if (share > FREE_SHARE_MIN) {
@@ -250,6 +264,19 @@ export class StoreWriter {
   /** Moves the write-ahead log into the database and empties it. `busy` is 1 if a query with an older snapshot prevents that. */
   #moveLog(): Readonly<Record<string, unknown>> {
     return this.#database.prepare("PRAGMA wal_checkpoint(TRUNCATE)").get() ?? {};
+  }
+
+  /**
+   * Returns false if a query prevents the move. A lack of space is ignored, because the move needs less once more free pages
+   * have been removed.
+   */
+  #moveLogIfPossible(): boolean {
+    try {
+      return this.#moveLog().busy !== 1;
+    } catch (error) {
+      if (error instanceof Error && "errcode" in error && error.errcode === SQLITE_FULL) return true;
+      throw error;
+    }
   }
 
   #pages(name: "freelist_count" | "page_count"): number {

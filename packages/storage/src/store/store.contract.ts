@@ -53,6 +53,21 @@ function checkRows(check: Check): void {
     await store.close();
   });
 
+  check("the sizes of a key range are returned in pages", async (place) => {
+    const store = await place.open();
+    const keys = ["a", "b\u0000x", "b\u0000y", "b\u{1F600}", "c"];
+    await store.commit(
+      keys.map((key, index) => ({ table: "meta", key, value: new Uint8Array(index + 1).fill(1) })),
+      1,
+    );
+    assert.deepEqual(store.sizes("meta", "b", "c", 1), [[keys[1], 2]]);
+    assert.deepEqual(store.sizes("meta", "b\u0000x", "c", 5), [
+      [keys[2], 3],
+      [keys[3], 4],
+    ]);
+    await store.close();
+  });
+
   check("rows of every table are read back byte for byte, even after reopening", async (place) => {
     const tables: StoreTable[] = ["objects", "inbox", "promises", "timers", "deployments", "meta"];
     const store = await place.open();

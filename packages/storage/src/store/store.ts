@@ -258,6 +258,16 @@ export interface CheckpointStore {
     to: string,
     limit: number,
   ): Array<readonly [key: string, value: Uint8Array]>;
+  /**
+   * Returns the stored size of up to `limit` rows with `after < key < to`, without reading their values. The order of
+   * non-ASCII keys depends on the store, so continue after the last key of the result.
+   */
+  sizes(
+    table: "objects" | "meta",
+    after: string,
+    to: string,
+    limit: number,
+  ): Array<readonly [key: string, bytes: number]>;
   findInvocations(query: InvocationQuery): InvocationHit[];
   /** Returns the number of invocations in each existing group, in no particular order. */
   countInvocations(): InvocationCount[];
@@ -286,6 +296,8 @@ export interface CheckpointStore {
   readonly filePath?: string;
   /** Starts a copy as of the last commit. Rejects while another copy is in progress. Absent if there is no file. */
   copy?(): Promise<StoreFileCopy>;
+  /** Starts returning all unused space in the file to the file system. Absent if there is no file. */
+  makeRoom?(): void;
   /** Returns the sum of `size` over all completed invocations, in bytes. */
   completedBytes(): number;
   /**

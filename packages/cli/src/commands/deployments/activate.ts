@@ -19,9 +19,9 @@ export const activate: Command = defineCommand({
       ...(options["dry-run"] ? { dryRun: true } : {}),
     });
     out.result(response, () => {
-      const { deployment, dryRun, changes } = response;
+      const { deployment, dryRun } = response;
       out.print(`New calls ${dryRun ? "would be" : "are now"} routed to ${deployment?.id ?? args[0]}`);
-      showChanges(changes, out);
+      showChanges(response, out);
     });
   },
 });

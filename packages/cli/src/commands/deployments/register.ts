@@ -65,16 +65,13 @@ export const register: Command = defineCommand({
   },
 });
 
-function show(
-  { deployment, created, replaced, dryRun, changes }: RegisterDeploymentResponse,
-  url: string,
-  out: Output,
-): void {
+function show(response: RegisterDeploymentResponse, url: string, out: Output): void {
+  const { deployment, created, replaced, dryRun, changes } = response;
   const isSame = !created && replaced !== true && changes.every(({ change }) => change === "unchanged");
   const what = isSame ? "Already registered" : dryRun ? "Would register" : "Registered";
   const id = deployment === undefined ? "" : ` as ${deployment.id}`;
   out.print(`${what}: ${shownLine(url)}${id}`);
   if (!dryRun && deployment?.release !== undefined) out.print(`Release: ${deployment.release}`);
-  showChanges(changes, out);
+  showChanges(response, out);
   if (isSame && changes.every(({ warnings }) => warnings.length === 0)) out.print(CODE_NOTE);
 }

@@ -28,7 +28,7 @@ export const since: Command = defineCommand({
           ["HANDLERS", ({ handlers }) => handlers.join(", "), "shrinks"],
           ["EXAMPLE", ({ examples }) => examples[0]],
         ],
-        "No ctx.since names found in handler functions or in-flight invocations.",
+        "No in-flight invocation has reached a ctx.since call.",
       ),
     );
   },

@@ -8,7 +8,7 @@ import { ID_ARGUMENT, showIncident } from "./incident-view.ts";
 
 export const describe: Command = defineCommand({
   description:
-    "Shows an open or resolved incident. For failed undo steps, it lists the calls that need manual repair.",
+    "Shows an open or resolved incident. For permanent failures and steps that were not undone, it lists the calls that need manual repair.",
   args: [ID_ARGUMENT],
   options: connectionOptions,
   examples: [

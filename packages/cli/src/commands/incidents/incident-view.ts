@@ -25,7 +25,7 @@ export function showIncident(incident: Incident, out: Output, isComplete = false
   const ended = closureText(incident) === undefined ? "Resolved: " : "Closed: ";
   const state = healedAt !== undefined ? ended : severity === "page" ? "Urgent: " : "";
   const seen = incident.requiresAcknowledgement === true ? ` --calls ${calls}` : "";
-  const isOpen = healedAt === undefined && needsAttention(incident);
+  const isOpen = healedAt === undefined && (needsAttention(incident) || seen !== "");
   out.heading(state + sentence(title, out));
   const lines = [
     ["Incident", `${id}, ${withClockTimes(incidentTimes(incident), out.now)}`],

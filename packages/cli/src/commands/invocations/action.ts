@@ -3,7 +3,7 @@ import { ACTION_HELP, actionInfo, type InvocationAction } from "@holdfast/protoc
 
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
 import { act, actOnOne, selectionOptions } from "../../invocations/act.ts";
-import { fieldOptions, readFields } from "../../invocations/action-options.ts";
+import { fieldArguments, fieldOptions, readFields } from "../../invocations/action-options.ts";
 import { ADDRESS_HELP } from "../../invocations/selection.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 
@@ -18,13 +18,17 @@ export function actionCommand(name: InvocationAction): Command {
   if (!isBulk) {
     return defineCommand({
       description,
-      args: [{ name: "id", help: "invocation ID or ID prefix (inv_1…)" }],
+      args: [{ name: "id", help: "invocation ID or ID prefix (inv_1…)" }, ...fieldArguments(name)],
       options: { ...own, ...changeOptions },
       examples,
       run: async (context) => {
         const { args, options, out, environment } = context;
         const fields = await readFields(name, context);
-        await actOnOne({ name, fields, client: connectTo(options, environment), out }, args[0] ?? "");
+        const command = { name: `invocations ${name}`, args, options };
+        await actOnOne(
+          { name, fields, command, client: connectTo(options, environment), out },
+          args[0] ?? "",
+        );
       },
     });
   }
@@ -38,8 +42,9 @@ export function actionCommand(name: InvocationAction): Command {
       const { args, options, out, environment } = context;
       const fields = await readFields(name, context);
       const others = Object.fromEntries(Object.entries(options).filter(([option]) => !(option in own)));
+      const command = { name: `invocations ${name}`, args, options };
       return act(
-        { name, fields, client: connectTo(options, environment), out },
+        { name, fields, command, client: connectTo(options, environment), out },
         args,
         others as typeof options,
       );

@@ -5,6 +5,7 @@ import {
   auditActionText,
   executedTimes,
   formatDuration,
+  outcomeText,
   shownLine,
   tagTexts,
   TIME_WORDS,
@@ -82,7 +83,7 @@ export const describe: Command = defineCommand({
         if (detail.blockedBy !== undefined) showBlockers(detail.blockedBy, out);
         if (detail.slotHolders !== undefined) showSlotHolders(detail.slotHolders, out);
         showJournal(detail, entries, out);
-        showSteps(entries, out);
+        showSteps(detail, entries, out);
         showEvents(detail.events, out);
       });
     });
@@ -313,12 +314,18 @@ function resultCell(entry: JournalEntryInfo, hasEnded: boolean): Cell {
   return completedBy === undefined ? "" : `see ${completedBy}`;
 }
 
-/** Prints each step's executions and idempotency key, so that an operator can reconcile them with the external systems. */
-function showSteps(entries: readonly JournalEntryInfo[], out: Output): void {
+/** Prints each step's executions, idempotency key and outcome, so that an operator can reconcile them with external systems. */
+function showSteps(
+  { id, restartedAs }: InvocationDetail,
+  entries: readonly JournalEntryInfo[],
+  out: Output,
+): void {
+  const hasOutcomes = entries.some(({ outcome }) => outcome !== undefined);
   const rows = entries.flatMap((entry) => {
-    const { index, name = "", idempotencyKey = "" } = entry;
+    const { index, name = "", idempotencyKey = "", outcome } = entry;
     const times = executedTimes(entry);
-    return times === undefined ? [] : [[String(index), name, times, idempotencyKey]];
+    if (times === undefined && outcome === undefined) return [];
+    return [[String(index), name, times ?? "", idempotencyKey, ...(hasOutcomes ? [outcomeText(entry)] : [])]];
   });
   if (rows.length === 0) return;
   out.heading("Steps");
@@ -328,9 +335,14 @@ function showSteps(entries: readonly JournalEntryInfo[], out: Output): void {
       { title: "STEP", shrinks: true },
       { title: "EXECUTED" },
       { title: "IDEMPOTENCY KEY" },
+      ...(hasOutcomes ? [{ title: "OUTCOME" }] : []),
     ],
     rows,
   );
+  const unknown = entries.find(({ outcome }) => outcome === "unknown");
+  if (unknown === undefined || restartedAs !== undefined) return;
+  const command = `holdfast invocations record-outcome ${id} ${unknown.commandIndex} OUTCOME`;
+  out.print(`\nTo record an unknown outcome as no-effect, done or undone: ${command}`);
 }
 
 function showEvents(events: readonly InvocationEvent[], out: Output): void {

@@ -38,7 +38,7 @@ export const list: Command = defineCommand({
     { line: "holdfast invocations list --status paused,backing-off", help: "list stuck invocations" },
     {
       line: "holdfast invocations list --reason decision --order asc",
-      help: "list invocations that are waiting for a promise or awakeable, oldest first",
+      help: "list invocations that are waiting for a promise, awakeable or event, oldest first",
     },
     {
       line: "holdfast invocations list --sort duration --after 1d",

@@ -88,7 +88,8 @@ function lineWithout(omission: Omission, line: JournalLine): string {
  */
 function withoutValues(baseline: Baseline): Baseline {
   if (typeof baseline === "string") return baseline;
-  const rest: Baseline = { ...baseline, ...(baseline.stepValues && { stepValues: "unreadable" }) };
+  // Older SDKs report hashes of the values that steps have used.
+  const { stepValues: _stepValues, ...rest }: typeof baseline & { stepValues?: unknown } = baseline;
   if (baseline.failure === undefined) return rest;
   const { message: _message, ...failure } = baseline.failure;
   return { ...rest, failure };

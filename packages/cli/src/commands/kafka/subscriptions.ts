@@ -45,7 +45,14 @@ export const create: Command = defineCommand({
       out.print(`${created.id} sends ${created.source} to ${created.sink}`);
       out.print(`Group: ${created.groupId}`);
       const stall = created.status === "failing" ? [`Not reading yet: ${created.lastError?.message}`] : [];
-      out.warnings([...created.warnings, ...stall]);
+      const [failure] = created.failures;
+      const failed =
+        failure === undefined
+          ? []
+          : [
+              `Partition ${failure.partition}: ${failure.message}. To list all failures, run: holdfast subscriptions describe ${created.id}`,
+            ];
+      out.warnings([...created.warnings, ...stall, ...failed]);
     });
   },
 });
@@ -89,6 +96,11 @@ function show(detail: SubscriptionDetail, out: Output): void {
       ["PARTITION", ({ partition }) => partition, "right"],
       ["NEXT OFFSET", ({ offset }) => offset, "right"],
       ["LAG", ({ lag }) => lag, "right"],
+      [
+        "SKIPPED",
+        ({ skipped }) =>
+          skipped && `${skipped.count} (offsets ${skipped.firstOffset} to ${skipped.lastOffset})`,
+      ],
     ],
     "The topic has not been read yet.",
   );
@@ -99,12 +111,36 @@ function show(detail: SubscriptionDetail, out: Output): void {
       ["FAILED", ({ at }) => relativeTime(at, out.now)],
       ["PARTITION", ({ partition }) => partition, "right"],
       ["OFFSET", ({ offset }) => offset, "right"],
+      ["INVOCATION", ({ invocationId }) => invocationId],
       ["REASON", ({ message }) => message],
     ],
     "No records have failed.",
   );
   out.warnings(detail.warnings);
 }
+
+export const update: Command = defineCommand({
+  description:
+    "The subscription keeps its position, so no record is skipped or repeated. Invocations that have started keep their handler.",
+  args: [ID, { name: "options", help: "options to set, as NAME=VALUE", optional: true, many: true }],
+  options: {
+    sink: { type: "string", value: "SERVICE/HANDLER", help: "send all further records to this handler" },
+    ...changeOptions,
+  },
+  examples: [
+    { line: "holdfast subscriptions update sub_1… --sink basket/add", help: "follow a renamed service" },
+  ],
+  async run({ args: [id = "", ...pairs], options, out, environment }) {
+    const updated = await connectTo(options, environment).admin.subscriptions.update(id, {
+      ...(options.sink === undefined ? {} : { sink: withScheme("service", options.sink) }),
+      ...(pairs.length === 0 ? {} : { options: readProperties(pairs) }),
+    });
+    out.result(updated, () => {
+      out.print(`${updated.id} sends ${updated.source} to ${updated.sink}`);
+      out.warnings(updated.warnings);
+    });
+  },
+});
 
 export const deleteSubscription: Command = defineCommand({
   description:

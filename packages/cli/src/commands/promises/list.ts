@@ -71,4 +71,10 @@ async function listDecisions(admin: AdminClient, out: Output): Promise<void> {
   out.result(decisions, () =>
     out.list(decisions, columns, "No invocations are waiting for a promise or awakeable."),
   );
+  if (out.isJson || decisions.length > 0) return;
+  // Waits for events have the same wait reason.
+  if ((await admin.invocations.list({ reason: ["decision"] })).items.length > 0)
+    out.note(
+      "Some invocations are waiting for an event. To list them, run: holdfast invocations list --reason decision",
+    );
 }

@@ -6,16 +6,28 @@ import {
   rollBackSentences,
   shownLine,
   uncheckable,
+  type RestartChoices,
   type RollBack,
 } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, confirmOption, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
+import { fieldOptions, readFields } from "../../invocations/action-options.ts";
 import { noteRest, runBulk, type Report } from "../../invocations/bulk-run.ts";
+import type { CommandLine } from "../../invocations/restart-questions.ts";
 import type { Output } from "../../output/output.ts";
 import { printGroups } from "../../shared/check-view.ts";
 import { connectTo } from "../../shared/connect-to.ts";
+import { showTriggers } from "../../shared/trigger-view.ts";
+
+const CHOICES = new Set(["keep", "rerun", "repeat-step", "others", "reread-state"]);
+
+const choiceOptions = Object.fromEntries(
+  Object.entries(fieldOptions("restart"))
+    .filter(([option]) => CHOICES.has(option))
+    .map(([option, spec]) => [option, { ...spec, help: `with --restart-failed, like restart --${option}` }]),
+) as object;
 
 export const rollBack: Command = defineCommand({
   description:
@@ -37,6 +49,7 @@ export const rollBack: Command = defineCommand({
       type: "boolean",
       help: "also restart invocations that failed permanently since the release, from their failed step",
     },
+    ...choiceOptions,
     "dry-run": { type: "boolean", help: "show the plan without applying it" },
     ...confirmOption,
     ...changeOptions,
@@ -51,11 +64,17 @@ export const rollBack: Command = defineCommand({
       help: "preview the rollback",
     },
   ],
-  async run({ args: [service = ""], options, out, environment }) {
+  async run({ args, options, out, environment }) {
+    const [service = ""] = args;
     const { to, unchecked, yes } = options;
     const because = options.because ?? "";
     if (because.trim() === "" && !options["dry-run"])
       throw usageError("A rollback requires a reason", { hint: 'For example: --reason "payments fail"' });
+    const choices: RestartChoices = await readFields("restart", { args, options, environment });
+    if (Object.keys(choices).length > 0 && !options["restart-failed"])
+      throw usageError(
+        "--keep, --rerun, --repeat-step, --others and --reread-state require --restart-failed",
+      );
     const client = connectTo({ ...options, because: because || undefined }, environment);
     const { services } = client.admin;
     let request = { because, unchecked, breaking: options.breaking, ...(to !== undefined && { to }) };
@@ -85,6 +104,8 @@ export const rollBack: Command = defineCommand({
     const restarts = await restartFailed(done, client, out, {
       isWanted: options["restart-failed"],
       asks: !yes,
+      choices,
+      command: { name: "services rollback", args, options: { ...options, "restart-failed": true } },
     });
     out.result({ ...done, ...(restarts && { restarts }) }, () => {
       const undo = done.undo.map(
@@ -93,7 +114,9 @@ export const rollBack: Command = defineCommand({
       const what = done.services.every(({ wasBack }) => wasBack) ? "the earlier rollback" : "it";
       if (undo.length > 0) out.print(`\nTo undo ${what}: ${undo.join(", then ")}`);
     });
-    return restarts !== undefined && restarts.failedCount > 0 ? ExitCode.failed : ExitCode.ok;
+    return restarts !== undefined && (restarts.failedCount > 0 || restarts.stopped !== undefined)
+      ? ExitCode.failed
+      : ExitCode.ok;
   },
 });
 
@@ -109,6 +132,7 @@ function headingOf(rollBack: RollBack): string {
 function show(rollBack: RollBack, out: Output): void {
   out.print(out.paint("bold", headingOf(rollBack)));
   for (const sentence of rollBackSentences(rollBack, out.now)) out.print(shownLine(sentence));
+  showTriggers(rollBack.triggers, out);
   for (const caution of rollBackCautions(rollBack)) out.print(out.paint("yellow", shownLine(caution)));
   const failures = rollBackFailures(rollBack);
   if (failures !== undefined) out.print(shownLine(failures));
@@ -121,11 +145,18 @@ function show(rollBack: RollBack, out: Output): void {
     );
 }
 
+type RestartOptions = {
+  readonly isWanted: boolean;
+  readonly asks: boolean;
+  readonly choices: RestartChoices;
+  readonly command: CommandLine;
+};
+
 async function restartFailed(
   { failed: { ids, count } }: RollBack,
   client: Client,
   out: Output,
-  { isWanted, asks }: { readonly isWanted: boolean; readonly asks: boolean },
+  { isWanted, asks, choices, command }: RestartOptions,
 ): Promise<Report | undefined> {
   if (count === 0) return undefined;
   if (
@@ -143,11 +174,11 @@ async function restartFailed(
   const report = await runBulk(
     client,
     out,
-    [{ action: "restart", fromCommand: "failed", filter: { ids } }],
+    [{ action: "restart", fromCommand: "failed", ...choices, filter: { ids } }],
     [],
   );
   if (!out.isJson) out.print(`${report.done} of ${count} restarted.`);
   if (count > ids.length) out.note("Repeat the command to restart the rest.");
-  noteRest(report, out);
+  noteRest(report, out, command);
   return report;
 }

@@ -11,7 +11,7 @@ export const clear: Command = defineCommand({
     { name: "object", help: OBJECT_HELP },
     {
       name: "name",
-      help: "entries to remove; omit them to remove all entries and lists after confirmation",
+      help: "entries or lists to remove; omit them to remove all of them after confirmation",
       optional: true,
       many: true,
     },

@@ -1,4 +1,4 @@
-import { shownLine, stringifyExactJson } from "@holdfast/protocol";
+import { shownLine, stringifyExactJson, type StateInfo } from "@holdfast/protocol";
 
 import { CliError } from "../../cli-error.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
@@ -29,7 +29,7 @@ export const get: Command = defineCommand({
     const state = await connectTo(options, environment).admin.state.get(service, key);
     const [, name] = args;
     if (name !== undefined) {
-      if (!Object.hasOwn(state.entries, name)) throw noEntry(`${service}/${key}`, name, state.entries);
+      if (!Object.hasOwn(state.entries, name)) throw noEntry(`${service}/${key}`, name, state);
       const value = state.entries[name];
       out.result(value, () => out.printText(stringifyExactJson(value, 2)));
       return;
@@ -52,11 +52,16 @@ export const get: Command = defineCommand({
   },
 });
 
-function noEntry(address: string, name: string, entries: Readonly<Record<string, unknown>>): CliError {
+function noEntry(address: string, name: string, { entries, lists = [] }: StateInfo): CliError {
   const names = Object.keys(entries);
+  const listNames = lists.map((list) => list.name);
+  const available = [
+    ...(names.length === 0 ? [] : [`Available entries: ${names.join(", ")}.`]),
+    ...(lists.length === 0 ? [] : [`Lists, which "holdfast lists read" prints: ${listNames.join(", ")}.`]),
+  ];
   return new CliError("state-entry-not-found", `${address} has no state entry "${name}"`, {
     exitCode: ExitCode.notFound,
     meant: { word: name, candidates: names },
-    hint: names.length === 0 ? "The key has no state." : `Available entries: ${names.join(", ")}.`,
+    hint: available.join(" ") || "The key has no state.",
   });
 }

@@ -1,3 +1,4 @@
+import { HoldfastClientError, type Client } from "@holdfast/client";
 import { counted, stringifyExactJson, type StreamEvent } from "@holdfast/protocol";
 
 import { readFlow } from "../../calling/call-options.ts";
@@ -33,9 +34,7 @@ export const read: Command = defineCommand({
     const client = connectTo(options, environment);
     const given = options.invocation;
     const invocationId =
-      given === undefined
-        ? undefined
-        : (await client.admin.invocations.get(await oneInvocation(given, { client, out }))).id;
+      given === undefined ? undefined : await wholeId(client, await oneInvocation(given, { client, out }));
     const from = options.new === true ? "now" : "start";
     /** The number of printed items of each open execution. */
     const printed = new Map<number, number>();
@@ -45,6 +44,16 @@ export const read: Command = defineCommand({
     }
   },
 });
+
+/** Completes an abbreviated ID. An unknown ID is kept, because a stream can outlive its invocation. */
+async function wholeId(client: Client, id: string): Promise<string> {
+  try {
+    return (await client.admin.invocations.get(id)).id;
+  } catch (error) {
+    if (error instanceof HoldfastClientError && error.code === "invocation-not-found") return id;
+    throw error;
+  }
+}
 
 function show(event: StreamEvent, printed: Map<number, number>, out: Output): void {
   if (event.type === "trimmed") out.note("Earlier items are no longer retained.");
@@ -56,7 +65,9 @@ function show(event: StreamEvent, printed: Map<number, number>, out: Output): vo
   } else {
     const count = printed.get(event.execution);
     printed.delete(event.execution);
-    if (event.type === "withdrawn" && count !== undefined)
+    if (event.type === "failed")
+      out.note(`A step of ${event.invocationId} failed or was interrupted after these items.`);
+    else if (event.type === "withdrawn" && count !== undefined)
       out.note(
         `Withdrawn: ${counted(count, "item")} from a step of ${event.invocationId} that failed or was interrupted.`,
       );

@@ -1,9 +1,9 @@
 /** Dispatches each command to its own function. */
-import { MessageType, type Message } from "@holdfast/protocol";
+import { isKeptEffect, MessageType, type Message } from "@holdfast/protocol";
 
 import type { Refusal } from "../../rules/fold.ts";
 import { attachInvocation, getInvocationOutput } from "./attach.ts";
-import { callHandler, sendToHandler } from "./call.ts";
+import { callHandler, sendToHandler, takeId } from "./call.ts";
 import type { CommandContext } from "./context.ts";
 import { emitEventCommand, requestEventCommand } from "./event.ts";
 import { appendList, readList } from "./list.ts";
@@ -31,6 +31,7 @@ export function applyCommand(
   message: Message,
   record: () => void,
 ): Refusal | undefined {
+  if (isKeptEffect(message)) return recordKept(context, message, record);
   switch (message.type) {
     case MessageType.Output:
       return output(context, message, record);
@@ -90,4 +91,10 @@ export function applyCommand(
         message: `A handler cannot send message type 0x${message.type.toString(16)}`,
       };
   }
+}
+
+function recordKept(context: CommandContext, { type }: Message, record: () => void): undefined {
+  // The proposer has provided an entry for every event.
+  if (type === MessageType.EmitEvent) takeId(context);
+  record();
 }

@@ -16,6 +16,7 @@ import {
   messageTypeName,
   ProtocolError,
   type ProtocolErrorReason,
+  type ErrorMessage,
   type Message,
   type Result,
   type SuspensionMessage,
@@ -29,6 +30,7 @@ import { failAttempt, noteProgress, suspend } from "../../rules/attempt-end.ts";
 import { noteResponse } from "../../rules/breaker.ts";
 import { completeInvocation } from "../../rules/completion.ts";
 import type { Fold, Refusal } from "../../rules/fold.ts";
+import { failInvalidEvents } from "../../rules/invalid-events.ts";
 import {
   isOverfull,
   journalTooLong,
@@ -130,6 +132,7 @@ function applyMessage(context: RecordContext, sent: SessionMessage): Refusal | u
         return journalTooLong(fold.tables.settings, row);
       return suspendOn(fold, row, message);
     case MessageType.Error:
+      if (hasFailedInvalidEvents(context, message)) return undefined;
       failAttempt(fold, row, {
         ...failureKindOf(fold, message.code),
         message: message.message,
@@ -149,6 +152,15 @@ function applyMessage(context: RecordContext, sent: SessionMessage): Refusal | u
     default:
       return recordCommand(context, sent, message);
   }
+}
+
+/** The proposer provides the IDs for the invalid events as JSON. An earlier release did not. */
+function hasFailedInvalidEvents(
+  { fold, row, ids, nextId }: RecordContext,
+  { invalidEvents }: ErrorMessage,
+): boolean {
+  if (invalidEvents === undefined) return false;
+  return failInvalidEvents(fold, row, invalidEvents, JSON.parse(ids[nextId] ?? "[]") as string[]);
 }
 
 /** Omits the message type, so that the row in memory equals the row read back from a checkpoint. */

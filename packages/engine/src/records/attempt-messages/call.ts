@@ -40,6 +40,7 @@ import {
 } from "../../rules/submit.ts";
 import { addWaiter } from "../../rules/waiters.ts";
 import type { CommandContext } from "./context.ts";
+import { answerKeptCall } from "./kept-call.ts";
 import { sendRequest } from "./remote.ts";
 import { openOperation, refuseReusedId, refuseReusedIds } from "./steps.ts";
 import { refuseWhileEnding } from "./stop-calls.ts";
@@ -150,6 +151,21 @@ function useUp(row: Invocation, call: InheritedCall | undefined): void {
   row.inherited = { ...row.inherited, calls: row.inherited.calls.filter((each) => each !== call) };
 }
 
+/** Applies the command and returns true if it repeats a kept call or send. */
+function repeatsKeptCall(
+  context: CommandContext,
+  command: CallCommand | OneWayCallCommand,
+  record: () => void,
+): boolean {
+  const call = inheritedCallOf(context.row, command)?.call;
+  if (call?.isKept !== true) return false;
+  const unusedId = takeId(context);
+  useUp(context.row, call);
+  record();
+  answerKeptCall(context, command, call.callee ?? unusedId, call.result);
+  return true;
+}
+
 export function callHandler(
   context: CommandContext,
   command: CallCommand,
@@ -160,6 +176,12 @@ export function callHandler(
   if (reused !== undefined) return reused;
   const mode = callModeOf(fold.tables, command);
   const isCancelled = mode !== "cleanup" && precedesCancel(row, command);
+  if (repeatsKeptCall(context, command, record)) {
+    setCallMode(row, command.completionId, mode);
+    setCallDeadline(fold, row, command);
+    if (isCancelled) cancelCall(fold, row, command.completionId, "caller");
+    return undefined;
+  }
   // A callee that is cancelled below must not start, and must not supersede or replace the calls of other callers.
   const submitted = isCancelled
     ? submitCallee(context, withoutQueueing(command), fold.at + 1)
@@ -268,6 +290,7 @@ export function sendToHandler(
   const { fold, row } = context;
   const reused = refuseReusedId(row, command.invocationIdCompletionId);
   if (reused !== undefined) return reused;
+  if (repeatsKeptCall(context, command, record)) return undefined;
   const submitted = submitCallee(context, command, command.invokeAt);
   if ("code" in submitted) return submitted;
   record();

@@ -18,6 +18,7 @@ import {
 } from "../../rules/promises.ts";
 import { maySettleLate } from "../../rules/restate.ts";
 import { notWorkflowMessage } from "../../rules/stored-messages.ts";
+import { forgetReleasedRun } from "../../rules/submit.ts";
 import type { CommandContext } from "./context.ts";
 import { openOperation, refuseReusedId } from "./steps.ts";
 
@@ -88,6 +89,7 @@ export function completePromise(
   const refusal = refuseOutsideWorkflow(context) ?? refuseReusedId(context.row, command.completionId);
   if (refusal !== undefined) return refusal;
   record();
+  forgetReleasedRun(fold, row.target);
   const settled = settlePromise(
     fold,
     promiseOf(context, command.key),

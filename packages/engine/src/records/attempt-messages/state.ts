@@ -9,6 +9,7 @@ import {
 
 import type { Invocation, ObjectRow } from "../../rows.ts";
 import type { Fold, Refusal } from "../../rules/fold.ts";
+import { dropEarlierValue, visibleState } from "../../rules/inherited-state.ts";
 import { answer } from "../../rules/journal.ts";
 import { clearLists } from "../../rules/lists.ts";
 import { editObject } from "../../rules/locks.ts";
@@ -63,6 +64,7 @@ export function setState(
     };
   }
   record();
+  dropEarlierValue(row, command.key);
   object.state.set(command.key, command.value);
   object.stateBytes += grownBy;
   object.stateVersion += 1;
@@ -78,6 +80,7 @@ export function clearState(
   const refusal = refuseWrite(row);
   if (refusal !== undefined) return refusal;
   record();
+  dropEarlierValue(row, command.key);
   const object = edit(fold, row);
   if (clearLists(fold, object, command.key)) object.stateVersion += 1;
   const removed = object.state.get(command.key);
@@ -97,6 +100,7 @@ export function clearAllState(
   const refusal = refuseWrite(row);
   if (refusal !== undefined) return refusal;
   record();
+  dropEarlierValue(row);
   const object = edit(fold, row);
   if (!clearLists(fold, object) && object.state.size === 0) return undefined;
   object.state.clear();
@@ -105,8 +109,8 @@ export function clearAllState(
   return undefined;
 }
 
-function stateOf(context: CommandContext): ReadonlyMap<string, Uint8Array> | undefined {
-  return context.fold.tables.objects.get(objectKeyOf(context.row.target))?.state;
+function stateOf({ fold, row }: CommandContext): ReadonlyMap<string, Uint8Array> | undefined {
+  return visibleState(row, fold.tables.objects.get(objectKeyOf(row.target))?.state);
 }
 
 export function getLazyState(

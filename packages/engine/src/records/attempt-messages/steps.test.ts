@@ -3,6 +3,7 @@ import { test } from "node:test";
 
 import { MessageType } from "@holdfast/protocol";
 
+import { isUndoing } from "../../rules/journal-limits.ts";
 import { sessionMessage } from "../../testing/attempt.ts";
 import { describeEffect } from "../../testing/describe.ts";
 import { service } from "../../testing/handlers.ts";
@@ -44,4 +45,31 @@ test("a result for a step that never started is neither acknowledged nor recorde
   w.attempt(id).propose(1, "sent");
   const { status, lastFailure, journalLength } = w.tables.invocations.get(id) ?? assert.fail();
   assert.deepEqual([status, lastFailure?.code, journalLength], ["paused", "protocol-violation", 1]);
+});
+
+test("a kept command is recorded but not applied", () => {
+  const w = new World({ services: [service("mail", ["send"])] });
+  const [id, other] = [w.invoke("mail/send"), w.invoke("mail/send")];
+  const signal = {
+    type: MessageType.SendSignal,
+    target: other,
+    signalName: "go",
+    result: { kind: "void" },
+  } as const;
+  w.attempt(id).send({ ...signal, isKept: true }, { type: MessageType.Run, completionId: 1, isKept: true });
+  assert.deepEqual([w.journal(id).length, w.journal(other).length], [3, 1]);
+  assert.equal(w.tables.invocations.get(id)?.open.size, 1);
+  w.attempt(id).send(signal);
+  assert.equal(w.journal(other).length, 2);
+});
+
+test("the role of a step, and not its name, determines whether an invocation is undoing", () => {
+  const w = world();
+  const id = w.invoke("mail/send");
+  const undoing = (["step", "undo"] as const).map((role, index) => {
+    w.attempt(id).send({ type: MessageType.Run, completionId: index + 1, name: "undo smtp", role });
+    const row = w.tables.invocations.get(id);
+    return row !== undefined && isUndoing(row);
+  });
+  assert.deepEqual(undoing, [false, true]);
 });

@@ -1,8 +1,9 @@
 /** The commands for outputs, steps and sleeps. */
-import type { OutputCommand, RunCommand, SleepCommand } from "@holdfast/protocol";
+import { isUndoStep, type OutputCommand, type RunCommand, type SleepCommand } from "@holdfast/protocol";
 
 import type { Invocation, OpenOperation } from "../../rows.ts";
-import type { Refusal } from "../../rules/fold.ts";
+import { setExtras, type Refusal } from "../../rules/fold.ts";
+import { isUndoOf } from "../../rules/journal-limits.ts";
 import { setTimer } from "../../rules/timers.ts";
 import type { CommandContext } from "./context.ts";
 
@@ -47,6 +48,9 @@ export function run(context: CommandContext, command: RunCommand, record: () => 
   const refusal = refuseReusedId(row, command.completionId);
   if (refusal !== undefined) return refusal;
   record();
+  const isUndo = isUndoStep(command);
+  if (isUndo !== isUndoOf(row, command.name ?? ""))
+    setExtras(row, { hasOrdinaryUndoName: isUndo ? undefined : true });
   openOperation(row, command.completionId, {
     kind: "run",
     detail: command.name ?? "",

@@ -1,6 +1,7 @@
 /** Describes an attempt to its interceptors. */
 import {
   EVENTS_HEADER,
+  FAILURE_HEADER,
   parseInvocationId,
   type AttemptInfo,
   type AttemptTrace,
@@ -15,6 +16,7 @@ export function attemptInfo(start: StartMessage, input: InputCommand | undefined
   const { invocationId, service, handler, key, scope, attempt } = start;
   const headers = new Map(input?.headers.map(([name, value]) => [name.toLowerCase(), value]));
   headers.delete(EVENTS_HEADER);
+  headers.delete(FAILURE_HEADER);
   const { traceId, traceparent, tracestate, isNewTrace } = start.trace ?? ownTrace(invocationId, headers);
   return {
     invocationId,

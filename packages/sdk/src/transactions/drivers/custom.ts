@@ -49,12 +49,13 @@ export function custom(adapter: DatabaseAdapter<unknown>): Driver {
     query: (text, tx) => adapter.query(text, tx),
     async transaction(work, mode) {
       if (dialect === "sqlite") await exclusiveTask();
+      const givenUp = Promise.withResolvers<never>();
       const workOrSettle = (tx: unknown): ReturnType<typeof work> =>
         work(tx).catch(async (error: unknown) => {
-          if (dialect === "postgres") await whenResponsive(adapter, tx);
+          if (dialect === "postgres") await whenResponsive(adapter, tx, () => givenUp.reject(error));
           throw error;
         });
-      return await adapter.transaction(workOrSettle, mode);
+      return await Promise.race([adapter.transaction(workOrSettle, mode), givenUp.promise]);
     },
     guard: (tx, gate) => new Handles(gate, dialect !== "postgres").wrap(tx),
     async isOpenAfter(outcome, tx) {
@@ -73,10 +74,15 @@ export function custom(adapter: DatabaseAdapter<unknown>): Driver {
 /**
  * After the `query_timeout` of `pg` expires, the statement is still running. The library's ROLLBACK would time out waiting
  * for it, and the connection would return to the pool with its transaction open. This function therefore waits until the
- * connection responds, for a limited number of timeouts.
+ * connection responds or fails. It calls `onOverdue` after `TIMEOUTS_MAX` timeouts, so that the step can fail in the meantime.
  */
-async function whenResponsive(adapter: DatabaseAdapter<unknown>, tx: unknown): Promise<void> {
-  for (let count = 0; count < TIMEOUTS_MAX; count++) {
+async function whenResponsive(
+  adapter: DatabaseAdapter<unknown>,
+  tx: unknown,
+  onOverdue: () => void,
+): Promise<void> {
+  for (let count = 0; ; count++) {
+    if (count === TIMEOUTS_MAX) onOverdue();
     try {
       return void (await adapter.query("SELECT 1", tx));
     } catch (error) {

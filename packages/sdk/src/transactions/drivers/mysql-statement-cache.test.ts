@@ -19,3 +19,20 @@ for (const [sql, switches] of Object.entries(SWITCHES))
     await keys.send("query", sql, String);
     assert.equal(await keys.send("execute", "SELECT 1", String), switches ? "/* 62 */ SELECT 1" : "SELECT 1");
   });
+
+it("a USE in a raw parameter is noticed, and other raw parameters cause no lookup", () => {
+  const switches = (query: unknown, values?: unknown): boolean => {
+    const keys = new StatementCacheKeys(() => Promise.resolve(""));
+    keys.argumentFor("query", query, values);
+    return keys.argumentFor("execute", "SELECT 1") !== "SELECT 1";
+  };
+  const [use, now] = ["USE b", "NOW()"].map((sql) => ({ toSqlString: () => sql }));
+  assert.deepEqual(
+    [
+      switches("DO 0; ?", [use]),
+      switches({ sql: "DO 0; :next", values: { next: use } }),
+      switches("DO ?, ?", [now, "USE b"]),
+    ],
+    [true, true, false],
+  );
+});

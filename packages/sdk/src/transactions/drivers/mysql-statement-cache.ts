@@ -20,6 +20,9 @@ const IS_PARAMETER = /^\s*\?/;
 const QUOTED = /(\/\*[^]*?\*\/|(?:--(?=\s)|#).*|`[^`]*`)|'[^']*'|"[^"]*"/g;
 const ONLY_USE = /^\s*use\b[^;]*(?:;\s*)?$/i;
 
+/** The nesting of a bulk insert: the sources of parameters, the parameters, the rows and the columns. */
+const PARAMETER_DEPTH_MAX = 4;
+
 let unnamedCount = 0;
 
 /** Returns the SQL of a query. Uses `sql` rather than `text`, which in a tagged template holds the PostgreSQL form. */
@@ -33,6 +36,16 @@ function textOf(query: unknown): string {
  */
 function withoutStrings(text: string): string {
   return text.includes("\\") ? text : text.replaceAll(QUOTED, "$1");
+}
+
+/** Returns the SQL of the `mysql.raw` values among the parameters of a query. */
+function rawFragments(value: unknown, depth = 0): string[] {
+  if (typeof value !== "object" || value === null || ArrayBuffer.isView(value)) return [];
+  const { toSqlString } = value as { readonly toSqlString?: unknown };
+  if (typeof toSqlString === "function") return [String(toSqlString.call(value))];
+  return depth === PARAMETER_DEPTH_MAX
+    ? []
+    : Object.values(value).flatMap((each) => rawFragments(each, depth + 1));
 }
 
 /** Tracks the current database of one transaction. */
@@ -56,13 +69,24 @@ export class StatementCacheKeys {
     if (maySwitch || IS_PARAMETER.test(text)) this.#comment = undefined;
   }
 
+  /** mysql2 inserts a raw parameter into the SQL unchanged. */
+  #noteParameters(query: unknown, values: unknown): void {
+    const own = (Object(query) as { readonly values?: unknown }).values;
+    for (const fragment of rawFragments([own, values])) this.noteSending(fragment);
+  }
+
   /**
    * Calls `send` with the query to pass to the driver's method `name`. The call is synchronous if the current database is
    * known.
    */
-  async send(name: string, query: unknown, send: (query: unknown) => unknown): Promise<unknown> {
+  async send(
+    name: string,
+    query: unknown,
+    send: (query: unknown) => unknown,
+    values?: unknown,
+  ): Promise<unknown> {
     if (name !== "query") this.#comment ??= await this.#readComment();
-    const result = await send(this.argumentFor(name, query));
+    const result = await send(this.argumentFor(name, query, values));
     // Look up the database right after a plain USE, because a stream may follow and cannot wait for the lookup. After any
     // other statement, defer the lookup, because the lookup query resets ROW_COUNT().
     if (ONLY_USE.test(textOf(query))) this.#comment = await this.#readComment();
@@ -77,9 +101,10 @@ export class StatementCacheKeys {
    * Like `send`, but for a stream, which cannot wait for the database name. If the name is unknown, the statement gets a
    * unique comment.
    */
-  argumentFor(name: string, query: unknown): unknown {
+  argumentFor(name: string, query: unknown, values?: unknown): unknown {
     const comment = name === "query" ? "" : (this.#comment ?? `/* unnamed ${++unnamedCount} */ `);
     if (name !== "prepare") this.noteSending(query);
+    if (name === "query") this.#noteParameters(query, values);
     if (comment === "") return query;
     const sql = comment + textOf(query);
     return typeof query === "string" ? sql : { ...(query as object), sql };

@@ -66,7 +66,7 @@ function guardPromises(
     (...given) => {
       const [query, ...rest] = kept(given);
       const send = (keyed: unknown): unknown => invoke(connection, name, [keyed, ...rest]);
-      return gate.run(() => keys.send(name, query, send), sqlOf(query));
+      return gate.run(() => keys.send(name, query, send, rest[0]), sqlOf(query));
     };
   const prepare = async (...args: unknown[]): Promise<object> => {
     const sql = sqlOf(args[0]);
@@ -104,13 +104,13 @@ function guardCallbacks(promised: MysqlConnection, gate: StatementGate, keys: St
           withCallback((done) => invoke(connection, name, [query, ...rest.slice(1), done]));
         return reportTo(
           last as Method,
-          gate.run(() => keys.send(name, rest[0], send), sql),
+          gate.run(() => keys.send(name, rest[0], send, rest[1]), sql),
         );
       }
       // A stream has to be returned synchronously, so it cannot be queued.
       gate.requireAllowed(sql);
       gate.noteStream();
-      return invoke(connection, name, [keys.argumentFor(name, args[0]), ...args.slice(1)]);
+      return invoke(connection, name, [keys.argumentFor(name, args[0], args[1]), ...args.slice(1)]);
     };
   return guarded(connection, gate, {
     ...controlMethods(gate),

@@ -7,18 +7,21 @@ import {
   isJsonObject,
   parseDuration,
   ACTION_NAMES,
+  KNOWN_OUTCOMES,
   type ActionFieldKinds,
   type ActionValues,
   type InvocationAction,
   type Verdict,
 } from "@holdfast/protocol";
 
+import { listed } from "../../base/shown-length.ts";
 import type { EncodedValue } from "../../bodies/json-inspection.ts";
 import {
   boolean,
   count,
   instant,
   invalid,
+  list,
   oneOf,
   readFields,
   required,
@@ -77,6 +80,10 @@ const READERS: { readonly [Kind in keyof ActionValues]: Field<ReadValues[Kind]> 
   deployment: text,
   restartPoint: (value, path) =>
     typeof value === "string" ? oneOf("failed", "all-failed")(value, path) : count(value, path),
+  step: readStep,
+  steps: list(readStep),
+  outcome: oneOf(...KNOWN_OUTCOMES),
+  stepChoice: oneOf("keep", "rerun"),
   editedResult: (given, path) => {
     const { command, step } = readFields(given, { command: count, step: text, value: storable }, path);
     const value = required((given as { readonly value?: unknown }).value, `${path}.value`);
@@ -89,6 +96,10 @@ const READERS: { readonly [Kind in keyof ActionValues]: Field<ReadValues[Kind]> 
     throw notPatch(path);
   },
 };
+
+function readStep(step: unknown, path: string): string | number {
+  return typeof step === "string" ? step : count(step, path);
+}
 
 function notPatch(path: string): HoldfastError {
   return invalid(`"${path}" must be an object with the fields to change`, { field: path });
@@ -119,5 +130,12 @@ export function readAction(action: InvocationAction, body: unknown): ActionReque
   if (one in read && other in read)
     throw invalid(`specify "${one}" or "${other}", not both${why === undefined ? "" : `: ${why}`}`);
   if ("input" in request && "patch" in request) throw invalid('specify "input" or "patch", not both');
+  const { keep, rerun = [], repeatSteps = [] } = request as ActionRequest;
+  const kept = new Set(keep);
+  const both = [...rerun, ...repeatSteps].find((step) => kept.has(step));
+  if (both !== undefined)
+    throw invalid(`specify step ${listed(JSON.stringify(both))} in "keep" or "rerun", not both`, {
+      field: "rerun",
+    });
   return request as ActionRequest;
 }

@@ -103,6 +103,13 @@ export async function startBulk(exchange: AdminExchange): Promise<AdminAnswer> {
       'command numbers can differ between invocations, so specify the step by name in "result.step"';
     throw invalid(reason, { field: "result.command" });
   }
+  for (const field of ["keep", "rerun", "repeatSteps"] as const) {
+    if (request[field]?.some((step) => typeof step === "number") === true)
+      throw invalid(
+        `command numbers can differ between invocations, so specify the steps by name in "${field}"`,
+        { field },
+      );
+  }
   // Each restart checks the numbers for its own service. Reject the job now if no service could accept them.
   const { tables } = exchange.engine;
   const [oversized] = oversizedNumbers(JSON.stringify(request));
@@ -144,8 +151,9 @@ function fieldsWhere(value: unknown, isWanted: (name: string) => boolean): unkno
 /** Reads an action. A step result or a new input is a payload, so the limit on the number of values does not apply to it. */
 async function requestOf(exchange: AdminExchange, action: ActionRequest["action"]): Promise<ActionRequest> {
   const { engine, body, req, inspection } = exchange;
-  if (action !== "complete-step" || inspection === undefined)
-    return readAction(action, jsonOf(exchange, action === "restart" ? Infinity : undefined));
+  if (action === "restart" && inspection !== undefined)
+    return readAction(action, jsonOf(await withInspection(exchange, Infinity), Infinity));
+  if (action !== "complete-step" || inspection === undefined) return readAction(action, jsonOf(exchange));
   const { rest, value } = await engine.bodies.runOrReject("extractValue", body, req.headers["content-type"]);
   return {
     ...readAction(action, jsonOf(await withInspection({ ...exchange, body: rest }))),

@@ -16,9 +16,9 @@ import { orderDetail } from "../audit/audit-words.ts";
 import { eachMatch, newestMatchFirst, type Match } from "../invocations/invocation-search.ts";
 import { bulkAction, changeAction, type OperatorAction } from "../operator-actions.ts";
 import type { Operator } from "../operators.ts";
-import { performRestart, previewRestart } from "../restart/perform-restart.ts";
-import { StepTally } from "../restart/plan-view.ts";
+import { performRestart } from "../restart/perform-restart.ts";
 import type { ActionRequest, Verdicts } from "./action-request.ts";
+import { namedSteps, requireMatches, withOwnChoices } from "./bulk-choices.ts";
 import {
   filterText,
   forgottenJob,
@@ -44,10 +44,12 @@ import {
   noteResults,
   noteSkipped,
   SHOWN_MAX,
+  type Previews,
 } from "./bulk-progress.ts";
-import { ENDINGS, hasGoneOn, rowOf, whySkipped } from "./bulk-steps.ts";
+import { ENDINGS, hasGoneOn, previewStep, restartResult, rowOf, whySkipped } from "./bulk-steps.ts";
 import { performAction, previewAction } from "./invocation-actions.ts";
 import { PartitionedJob } from "./partitioned-job.ts";
+import { StepTally } from "./step-tally.ts";
 
 /** The number of records proposed at a time. */
 const SLICE = 50;
@@ -230,14 +232,14 @@ export class BulkActions {
     const { progress, order } = job;
     const { tables } = this.#engine;
     if (job.isPlanned) {
-      const place = readPlace(tables, progress.id);
-      const { done, failedCount, leftOutCount = progress.leftOutCount } = place ?? progress;
-      Object.assign(progress, { done, failedCount, leftOutCount });
+      const { next: _, ...counters } = readPlace(tables, progress.id) ?? {};
+      Object.assign(progress, counters);
       return readSteps(tables, progress.id);
     }
     // An earlier process may have stopped partway through planning, so discard its partial results.
     progress.failed = [];
     progress.failedCount = 0;
+    delete progress.questions;
     progress.leftOut = [];
     progress.leftOutCount = 0;
     const leftovers = leftoverRemovals(tables, progress.id);
@@ -247,6 +249,7 @@ export class BulkActions {
     if (order.request.action === "move" && partitioned === undefined) await this.#judge(job, found.keys());
     const reasons = new Map<string, number>();
     const tally = order.dryRun ? new StepTally() : undefined;
+    const previews = { reasons, tally, unmatched: new Set(namedSteps(order.request)) };
     let looked = 0;
     const ids = new Set(found.keys());
     const options = {
@@ -263,11 +266,10 @@ export class BulkActions {
         const wasOpen = found.get(id) !== "completed";
         if (partitioned === undefined)
           return (
-            !(wasOpen && hasGoneOn(this.#engine, order.request, id)) &&
-            this.#isRefused(job, id, reasons, tally)
+            !(wasOpen && hasGoneOn(this.#engine, order.request, id)) && this.#isRefused(job, id, previews)
           );
         const result = await partitioned.preview(id);
-        return !(wasOpen && result.hasGoneOn === true) && notePreview(job, id, result, { reasons, tally });
+        return !(wasOpen && result.hasGoneOn === true) && notePreview(job, id, result, previews);
       },
       pause: () => {
         if (++looked % SLICE === 0) return this.#engine.pause();
@@ -278,6 +280,7 @@ export class BulkActions {
     if (tally !== undefined && tally.steps.length > 0) progress.steps = tally.steps;
     progress.leftOutCount += plan.leftOut.length;
     progress.leftOut = [...progress.leftOut, ...plan.leftOut.slice(0, SHOWN_MAX)];
+    if (plan.alone.length > 0) requireMatches(previews.unmatched);
     const steps = { alone: plan.alone, through: plan.through };
     if (order.dryRun) return steps;
     for (const part of planDocuments(progress.id, steps)) await this.#keep([part]);
@@ -320,23 +323,11 @@ export class BulkActions {
     return verdicts === undefined ? job.order.request : { ...job.order.request, verdicts };
   }
 
-  /** Returns true if the action would be rejected. Otherwise adds the preview's explanation to the counts in `reasons`. */
-  async #isRefused(
-    job: Job,
-    id: string,
-    reasons: Map<string, number>,
-    tally: StepTally | undefined,
-  ): Promise<boolean> {
+  /** Returns true if the action would be rejected. Otherwise adds the preview to `previews`. */
+  async #isRefused(job: Job, id: string, previews: Previews): Promise<boolean> {
     try {
-      const request = { ...this.#requestOf(job), dryRun: tally !== undefined };
-      const row = rowOf(this.#engine, id);
-      const { action } = request;
-      const { reason, plan } =
-        action === "restart"
-          ? await previewRestart(this.#engine, id, request)
-          : previewAction(this.#engine, row, { ...request, action });
-      const skipped = whySkipped(this.#engine, row, job.order.request);
-      return notePreview(job, id, { reason, plan, skipped }, { reasons, tally });
+      const request = { ...this.#requestOf(job), dryRun: job.order.dryRun };
+      return notePreview(job, id, await previewStep(this.#engine, id, request), previews);
     } catch (error) {
       noteFailure(job, id, error);
       return true;
@@ -377,13 +368,7 @@ export class BulkActions {
         const { results, errors } = await partitioned.perform(slice);
         const faults = [...errors, ...noteResults(job, results, below)];
         if (faults.length > 0) throw faults[0];
-        const { id, done, failedCount, leftOutCount } = job.progress;
-        const place = placeDocument(id, {
-          next: offset + at + slice.length,
-          done,
-          failedCount,
-          leftOutCount,
-        });
+        const place = placeDocument(job.progress, offset + at + slice.length);
         await this.#keep(job.hasNewLines ? [place, jobDocument(job)] : [place]);
         continue;
       }
@@ -440,16 +425,15 @@ export class BulkActions {
         previewAction(this.#engine, row, { ...request, action }).outcome === "unchanged"
       )
         return;
-      const { done, failedCount, leftOutCount } = progress;
-      const place = placeDocument(progress.id, { next, done, failedCount, leftOutCount });
-      const documents = [place, auditLink(job.audit, id)];
+      const own = namedSteps(request).length > 0 ? await withOwnChoices(this.#engine, id, request) : request;
+      const documents = [placeDocument(progress, next), auditLink(job.audit, id)];
       // Store new rejections in the same record as the plan position, so that a crash cannot lose them.
       if (job.hasNewLines) documents.push(jobDocument(job));
-      const { outcome, newInvocationId } =
+      const response =
         action === "restart"
-          ? await performRestart(this.#engine, id, request, { documents, onProposed })
+          ? await performRestart(this.#engine, id, own, { documents, onProposed })
           : await performAction(this.#engine, row, request, documents);
-      if (outcome === "done" && newInvocationId !== undefined) noteRestart(progress, id, newInvocationId);
+      noteRestart(progress, id, restartResult(this.#engine, response));
     } catch (error) {
       progress.done -= counted;
       noteFailure(job, id, error);
@@ -462,8 +446,7 @@ export class BulkActions {
     if (job.order.request.action !== "restart") return;
     job.progress.restarted = [];
     for (const id of ids) {
-      const newInvocationId = restartOf(this.#engine.tables, id);
-      if (newInvocationId !== undefined) noteRestart(job.progress, id, newInvocationId);
+      noteRestart(job.progress, id, { newInvocationId: restartOf(this.#engine.tables, id) });
       if (job.progress.restarted.length >= SHOWN_MAX) return;
     }
   }

@@ -70,7 +70,7 @@ export type Job = {
  * The job's position and counters, updated for each invocation. `next` is the plan position after the last processed
  * invocation.
  */
-export type Place = Pick<BulkProgress, "done" | "failedCount"> & {
+export type Place = Pick<BulkProgress, "done" | "failedCount" | "waitingForLock" | "skippedCallees"> & {
   readonly next: number;
   /** The number of skipped invocations. Absent in positions stored by older servers, which counted them only during planning. */
   readonly leftOutCount?: number;
@@ -122,6 +122,9 @@ const PROGRESS = object<Progress>({
   leftOut: array(object({ id: string, reason: string })),
   reasons: optional(array(object({ reason: string, count: number }))),
   steps: optional(array(opaque())),
+  questions: optional(array(opaque())),
+  waitingForLock: optional(number),
+  skippedCallees: optional(number),
   restarted: optional(array(object({ id: string, newInvocationId: string }))),
   finished: boolean,
   finishedAt: optional(string),
@@ -144,7 +147,14 @@ const JOB = new StoredDocument({
 
 const PLACE = new StoredDocument({
   name: "bulk job position",
-  shape: object<Place>({ next: number, done: number, failedCount: number, leftOutCount: optional(number) }),
+  shape: object<Place>({
+    next: number,
+    done: number,
+    failedCount: number,
+    leftOutCount: optional(number),
+    waitingForLock: optional(number),
+    skippedCallees: optional(number),
+  }),
 });
 
 type PlanPart<Item> = StoredDocument<{ readonly items: readonly Item[] }>;
@@ -173,7 +183,16 @@ export function forgottenJob(id: string): DocumentChange {
   return removal(JOBS + id);
 }
 
-export function placeDocument(id: string, place: Place): DocumentChange {
+export function placeDocument(progress: Progress, next: number): DocumentChange {
+  const { id, done, failedCount, leftOutCount, waitingForLock, skippedCallees } = progress;
+  const place = {
+    next,
+    done,
+    failedCount,
+    leftOutCount,
+    ...(waitingForLock === undefined ? {} : { waitingForLock }),
+    ...(skippedCallees === undefined ? {} : { skippedCallees }),
+  };
   return { key: PLACES + id, text: PLACE.write(place) };
 }
 

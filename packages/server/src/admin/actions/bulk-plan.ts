@@ -11,6 +11,7 @@ import { restartOf as restartOfRow, ROW_COST, type Tables, type Work } from "@ho
 import type { InvocationAction } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
+import { lostEditReason } from "../restart/aborted-restart.ts";
 import { withPauses } from "../restart/pausing.ts";
 import { loadGraph, localGraph, type CallGraph, type CallNode } from "./call-graph.ts";
 
@@ -91,14 +92,22 @@ export async function planBulk(
 // -- restarting ------------------------------------------------------------------------------------------------------
 
 function* whyLeftOut(
-  { repeat, includeCancelled, keepsSends }: PlanOptions,
+  options: PlanOptions,
   graph: CallGraph,
   ids: ReadonlySet<string>,
   id: string,
 ): Work<string | undefined> {
+  const { repeat, includeCancelled, keepsSends } = options;
   const calledOff = includeCancelled ? undefined : yield* graph.whyCalledOff(id);
   if (calledOff !== undefined)
     return `${calledOff}: to restart it anyway, pass its id or --include-cancelled`;
+  const original = graph.node(id)?.original;
+  if (original !== undefined && original.restart !== id)
+    return `it did not run, and its original was restarted again as ${original.restart}`;
+  if (original !== undefined && ids.has(original.id)) {
+    const isIncluded = (yield* whyLeftOut(options, graph, ids, original.id)) === undefined;
+    if (isIncluded) return `it did not run, and its original ${original.id} is restarted instead`;
+  }
   return repeat ? undefined : yield* whyRepeated(graph, ids, id, keepsSends);
 }
 
@@ -110,7 +119,9 @@ function* whyRepeated(
   keepsSends: boolean,
 ): Work<string | undefined> {
   const node = graph.node(id);
-  if (node?.restart !== undefined) return `it was already restarted as ${node.restart}`;
+  if (node?.outdatedRestart?.isEdited === true) return lostEditReason(node.outdatedRestart);
+  if (node?.restart !== undefined && node.outdatedRestart === undefined)
+    return `it was already restarted as ${node.restart}`;
   if (node?.isRun === true) return undefined;
   const isDoneAgain = (each: string): boolean => ids.has(each) || graph.node(each)?.restart !== undefined;
   const caller = yield* findCaller(graph, id, keepsSends, isDoneAgain);

@@ -1,22 +1,31 @@
 /** Adds the results for single invocations to the progress of a bulk action. */
 
-import { HoldfastError } from "@holdfast/protocol";
+import { groupQuestions, HoldfastError, restartQuestionsOf } from "@holdfast/protocol";
 
-import type { StepTally } from "../restart/plan-view.ts";
+import { LISTED_LENGTH_MAX, listed } from "../../base/shown-length.ts";
 import type { Job, Progress } from "./bulk-job.ts";
 import type { StepResult } from "./bulk-steps.ts";
+import type { StepTally } from "./step-tally.ts";
 
 export const SHOWN_MAX = 100;
+
+/** What the previews of a job have found so far. */
+export type Previews = {
+  readonly reasons: Map<string, number>;
+  readonly tally: StepTally | undefined;
+  /** The names in `keep` and `rerun` that have not matched a step. */
+  readonly unmatched: Set<string | number>;
+};
 
 /** Returns true if the plan must omit the invocation. Otherwise counts the preview's explanation in `reasons`. */
 export function notePreview(
   job: Job,
   id: string,
-  { error, skipped, plan, reason }: StepResult,
-  { reasons, tally }: { readonly reasons: Map<string, number>; readonly tally: StepTally | undefined },
+  { error, skipped, plan, reason, matchedSteps = [] }: StepResult,
+  { reasons, tally, unmatched }: Previews,
 ): boolean {
   if (error !== undefined) {
-    noteFailure(job, id, new HoldfastError(error.code, {}, error));
+    noteFailure(job, id, errorOf(error));
     return true;
   }
   // Only a dry run skips an invocation that is already on the target. A real move keeps it in the plan, because the move may
@@ -25,6 +34,7 @@ export function notePreview(
     noteSkipped(job, id, skipped);
     return true;
   }
+  for (const name of matchedSteps) unmatched.delete(name);
   if (plan !== undefined) tally?.add(plan);
   if (reason !== undefined) reasons.set(reason, (reasons.get(reason) ?? 0) + 1);
   return false;
@@ -40,9 +50,10 @@ export function noteResults(
   below: ReadonlyMap<string, number>,
 ): HoldfastError[] {
   const faults: HoldfastError[] = [];
-  for (const [id, { error: failed, skipped, newInvocationId }] of results) {
+  for (const [id, result] of results) {
+    const { error: failed, skipped, newInvocationId } = result;
     const reached = below.get(id) ?? 0;
-    const error = failed === undefined ? undefined : new HoldfastError(failed.code, {}, failed);
+    const error = failed === undefined ? undefined : errorOf(failed);
     if (error !== undefined && isServersFault(error)) faults.push(error);
     else if (error !== undefined) {
       noteFailure(job, id, error);
@@ -52,9 +63,13 @@ export function noteResults(
     else noteSkipped(job, id, skipped);
     if (newInvocationId === undefined) continue;
     job.hasNewLines ||= (job.progress.restarted?.length ?? 0) < SHOWN_MAX;
-    noteRestart(job.progress, id, newInvocationId);
+    noteRestart(job.progress, id, result);
   }
   return faults;
+}
+
+function errorOf({ code, message, questions = [] }: NonNullable<StepResult["error"]>): HoldfastError {
+  return new HoldfastError(code, { questions }, { message });
 }
 
 export function noteSkipped(job: Job, id: string, reason: string): void {
@@ -70,7 +85,11 @@ export function mostFrequent(reasons: ReadonlyMap<string, number>): NonNullable<
   return counted.toSorted((a, b) => b.count - a.count).slice(0, SHOWN_MAX);
 }
 
-export function noteRestart(progress: Progress, id: string, newInvocationId: string): void {
+export function noteRestart(progress: Progress, id: string, result: StepResult): void {
+  const { newInvocationId, isWaitingForLock = false, skippedCallees = 0 } = result;
+  if (newInvocationId === undefined) return;
+  if (isWaitingForLock) progress.waitingForLock = (progress.waitingForLock ?? 0) + 1;
+  if (skippedCallees > 0) progress.skippedCallees = (progress.skippedCallees ?? 0) + skippedCallees;
   if ((progress.restarted ??= []).length < SHOWN_MAX) progress.restarted.push({ id, newInvocationId });
 }
 
@@ -79,9 +98,22 @@ export function noteFailure(job: Job, id: string, error: unknown): void {
   if (!(error instanceof HoldfastError) || isServersFault(error)) throw error;
   const { progress } = job;
   progress.failedCount += 1;
+  noteQuestions(job, error);
   if (progress.failed.length >= SHOWN_MAX) return;
   progress.failed.push({ id, code: error.code, message: error.message });
   job.hasNewLines = true;
+}
+
+/** Only a new group makes the job be stored, so after a crash, the counts can be too low. */
+function noteQuestions(job: Job, error: HoldfastError): void {
+  // A truncated name would match no step. The failure still lists the invocation.
+  const added = restartQuestionsOf(error)
+    .filter(({ name }) => name.length <= LISTED_LENGTH_MAX)
+    .map((question) => ({ ...question, reason: listed(question.reason) }));
+  if (added.length === 0) return;
+  const { questions = [] } = job.progress;
+  job.progress.questions = groupQuestions([...questions, ...added]);
+  job.hasNewLines ||= job.progress.questions.length > questions.length;
 }
 
 /** Returns true for errors that would also occur for all remaining invocations. */

@@ -6,7 +6,14 @@
  */
 
 import type { Invocation } from "@holdfast/engine";
-import { HoldfastError, type AuditEntry, type RestartPlan } from "@holdfast/protocol";
+import {
+  HoldfastError,
+  restartQuestionsOf,
+  type AuditEntry,
+  type InvocationActionResponse,
+  type RestartPlan,
+  type RestartQuestion,
+} from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { auditLink, hasLink } from "../audit/audit-links.ts";
@@ -19,6 +26,7 @@ import {
 import type { Part } from "../partitions/gather.ts";
 import { previewRestart } from "../restart/perform-restart.ts";
 import type { ActionRequest, Verdicts } from "./action-request.ts";
+import { namedSteps, withOwnChoices } from "./bulk-choices.ts";
 import { restartOf } from "./bulk-plan.ts";
 import { performAction, previewAction } from "./invocation-actions.ts";
 import { judgeMoves } from "./judge-moves.ts";
@@ -45,14 +53,21 @@ export const BULK_MATCHES: Part<{ readonly filter: ReadFilter; readonly limit: n
 };
 
 export type StepResult = {
-  readonly error?: Pick<HoldfastError, "code" | "message">;
+  readonly error?: Pick<HoldfastError, "code" | "message"> & {
+    readonly questions?: readonly RestartQuestion[];
+  };
   /** The reason why a move leaves the invocation out. */
   readonly skipped?: string | undefined;
   /** For a preview. See `hasGoneOn`. */
   readonly hasGoneOn?: boolean;
   readonly reason?: string | undefined;
   readonly plan?: RestartPlan | undefined;
+  /** For a preview, the names in `keep` and `rerun` that apply to the invocation. */
+  readonly matchedSteps?: ReadonlyArray<string | number>;
   readonly newInvocationId?: string | undefined;
+  /** True if the restart has not passed the check of its state, which happens when it gets its lock. */
+  readonly isWaitingForLock?: boolean;
+  readonly skippedCallees?: number | undefined;
 };
 
 /** Without `entry`, the steps are only previewed. */
@@ -90,13 +105,14 @@ async function runSteps(
     const before = entry === undefined ? { hasGoneOn: hasGoneOn(engine, request, id) } : {};
     try {
       const result = await (entry === undefined
-        ? preview(engine, id, request)
+        ? previewStep(engine, id, request)
         : perform(engine, id, request, entry));
       results.set(id, { ...before, ...result });
     } catch (error) {
       // A restart also needs the partitions of its callees.
       if (!(error instanceof HoldfastError) || isInterruption(error)) throw error;
-      results.set(id, { ...before, error: { code: error.code, message: error.message } });
+      const { code, message } = error;
+      results.set(id, { ...before, error: { code, message, questions: restartQuestionsOf(error) } });
     }
   };
   if (entry !== undefined && request.action !== "restart") await Promise.all(ids.map(run));
@@ -108,14 +124,21 @@ async function runSteps(
   return results;
 }
 
-async function preview(engine: EngineAccess, id: string, request: ActionRequest): Promise<StepResult> {
+/** Throws if the action would be rejected. */
+export async function previewStep(
+  engine: EngineAccess,
+  id: string,
+  request: ActionRequest,
+): Promise<StepResult> {
   const row = rowOf(engine, id);
   const { action } = request;
-  const { reason, plan } =
-    action === "restart"
-      ? await previewRestart(engine, id, request)
-      : previewAction(engine, row, { ...request, action });
-  return { reason, plan, skipped: whySkipped(engine, row, request) };
+  if (action !== "restart") {
+    const { reason } = previewAction(engine, row, { ...request, action });
+    return { reason, skipped: whySkipped(engine, row, request) };
+  }
+  const own = await withOwnChoices(engine, id, request);
+  const { reason, plan } = await previewRestart(engine, id, own);
+  return { reason, plan, matchedSteps: namedSteps(own) };
 }
 
 async function perform(
@@ -132,8 +155,23 @@ async function perform(
   const skipped = whySkipped(engine, row, request);
   if (action !== "restart" && previewAction(engine, row, { ...request, action }).outcome === "unchanged")
     return { skipped };
-  const { outcome, newInvocationId } = await performAction(engine, row, request, [auditLink(entry, id)]);
-  return { skipped, newInvocationId: outcome === "done" ? newInvocationId : undefined };
+  const own = action === "restart" ? await withOwnChoices(engine, id, request) : request;
+  const response = await performAction(engine, row, own, [auditLink(entry, id)]);
+  return { skipped, ...restartResult(engine, response) };
+}
+
+/** Returns an empty result unless the response is that of a new restart. */
+export function restartResult(
+  { tables }: EngineAccess,
+  { outcome, newInvocationId, skippedCallees }: InvocationActionResponse,
+): StepResult {
+  if (outcome !== "done" || newInvocationId === undefined) return {};
+  const row = tables.invocations.get(newInvocationId);
+  const state = row?.inherited?.state;
+  // A restart can get its lock and fail before the response is read.
+  const isWaitingForLock =
+    row?.extras?.isOutdated === true || (state?.rereads === false && state.changed?.length !== 0);
+  return { newInvocationId, isWaitingForLock, skippedCallees };
 }
 
 /** Returns true if a resume has nothing left to do, because the invocation completed on its own after the search found it. */

@@ -1,9 +1,17 @@
 /** The relations between invocations that the plan of a bulk action depends on. */
 
-import { restartOf, usesRestateSdk, type Invocation, type Tables, type Work } from "@holdfast/engine";
+import {
+  type Invocation,
+  isAbortedRestart,
+  restartOf,
+  type Tables,
+  usesRestateSdk,
+  type Work,
+} from "@holdfast/engine";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { askOwner, askOwners, type Part } from "../partitions/gather.ts";
+import { type OutdatedRestart, outdatedRestartOf } from "../restart/aborted-restart.ts";
 import { newestOf } from "../restart/history.ts";
 import { Sends, whyCalledOff } from "../restart/left-out.ts";
 import { withPauses } from "../restart/pausing.ts";
@@ -20,6 +28,10 @@ export type CallNode = {
   readonly firstSource: string | undefined;
   /** The newest invocation that replaced this one in a restart. */
   readonly restart: string | undefined;
+  /** Set if that restart did not run, because its state had changed. */
+  readonly outdatedRestart: OutdatedRestart | undefined;
+  /** For an aborted restart: the invocation that is restarted in its place, and that invocation's newest restart. */
+  readonly original: { readonly id: string; readonly restart: string | undefined } | undefined;
   /** True if a kill also reaches the invocations that this one has sent, as it does with Restate's SDKs. */
   readonly killsSends: boolean;
 };
@@ -52,6 +64,7 @@ function nodeOf({ invocations }: Tables, id: string): CallNode | undefined {
   if (row === undefined) return undefined;
   let first: Readonly<Invocation> | undefined = row;
   while (first?.source.kind === "restart") first = invocations.get(first.source.id);
+  const original = isAbortedRestart(row) ? invocations.get(row.source.id) : undefined;
   return {
     createdAt: row.createdAt,
     isRun: row.target.kind === "run",
@@ -60,6 +73,8 @@ function nodeOf({ invocations }: Tables, id: string): CallNode | undefined {
     source: row.source.kind === "invocation" ? row.source.id : undefined,
     firstSource: first?.source.kind === "invocation" ? first.source.id : undefined,
     restart: restartOf(row),
+    outdatedRestart: outdatedRestartOf(row),
+    original: original && { id: original.id, restart: restartOf(original) },
     killsSends: row.status !== "completed" && usesRestateSdk(row),
   };
 }

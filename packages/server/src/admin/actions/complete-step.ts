@@ -16,7 +16,8 @@ import { HoldfastError, MessageType, type RunCommand } from "@holdfast/protocol"
 import { encodedValueOf } from "../../bodies/json-inspection.ts";
 import { invalid } from "../../http/json-request.ts";
 import { checkLargeNumbers } from "../large-numbers.ts";
-import { nameOf, readHistory, readsClock, type Step } from "../restart/history.ts";
+import { readHistory } from "../restart/history.ts";
+import { nameOf, type Step } from "../restart/step.ts";
 import type { ActionRequest } from "./action-request.ts";
 
 /** The default maximum message size of the SDKs, minus room for the other message fields. */
@@ -39,7 +40,7 @@ export function prepareCompleteStep(
   if (row.status !== "paused") return { record: { ...record, completionId: 0, staysPaused: false } };
 
   const { steps } = finish(readHistory(tables, row));
-  const open = steps.filter(isOpenStep).filter((each) => !readsClock(each));
+  const open = steps.filter(isOpenStep).filter(({ role }) => role !== "clock");
   const step = stepOf(steps, open, request);
   const earlier = givenBefore(tables.journal(row), steps, request, value);
   if (earlier !== undefined) {
@@ -49,8 +50,7 @@ export function prepareCompleteStep(
   }
   const limit = Math.max(0, Math.min(VALUE_BYTES_MAX, tables.settings.journalBytesMax - row.journalBytes));
   if (value.length > limit) throw new HoldfastError("message-too-large", { size: value.length, limit });
-  if (request.unencrypted !== true && storesEncrypted(steps) && !isEncrypted(value))
-    throw notEncrypted(row, step);
+  if (request.unencrypted !== true) checkEncryption(row, steps, step.command, value);
 
   // Stay paused if other steps are open. Resuming would execute them, and the operator may already have performed them
   // manually.
@@ -116,7 +116,7 @@ function givenBefore(
 }
 
 /** Formats steps, e.g. "step `charge` (command 3), step `mail` (command 4)". */
-function namesOf(steps: readonly Step[]): string {
+export function namesOf(steps: readonly Step[]): string {
   const names = steps.slice(0, STEPS_NAMED_MAX).map((step) => `${nameOf(step)} (command ${step.index})`);
   return [...names, ...(steps.length > names.length ? [`${steps.length - names.length} more`] : [])].join(
     ", ",
@@ -138,13 +138,20 @@ function isEncrypted(value: Uint8Array): boolean {
   return ENCRYPTED.test(new TextDecoder().decode(value.subarray(0, 64)));
 }
 
-function notEncrypted({ seedId }: Readonly<Invocation>, { command }: RunStep): HoldfastError {
+/** Throws if the handler could not read `value` as the result of `command`, because it is not encrypted. */
+export function checkEncryption(
+  { seedId }: Readonly<Invocation>,
+  steps: readonly Step[],
+  command: RunCommand,
+  value: Uint8Array,
+): void {
+  if (!storesEncrypted(steps) || isEncrypted(value)) return;
   const place = {
     kind: "step",
     journal: randomSeedOf(seedId).toString(16),
     completionId: command.completionId,
   };
-  return invalid(
+  throw invalid(
     `the handler encrypts its values and cannot read an unencrypted result. Encrypt the value with the place ${JSON.stringify(place)}, ` +
       'or set "unencrypted" if the codec has acceptPlain: ["step"]',
     { field: "value", place },

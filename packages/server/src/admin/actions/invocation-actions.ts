@@ -1,6 +1,8 @@
 /** Operator actions on an invocation. Each action except a restart is one record, which the state machine accepts or rejects. */
 
 import {
+  finish,
+  isUnreached,
   previewRecord,
   type ActionRecord,
   type DocumentChange,
@@ -20,10 +22,12 @@ import { listed } from "../../base/shown-length.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
 import { deploymentFor } from "../deployments/deployment-lookup.ts";
+import { withPauses } from "../restart/pausing.ts";
 import { performRestart, previewRestart } from "../restart/perform-restart.ts";
 import type { ActionRequest } from "./action-request.ts";
 import { prepareCompleteStep } from "./complete-step.ts";
 import { alreadyOn, movedBefore, prepareMove } from "./move.ts";
+import { prepareRecordOutcome } from "./record-outcome.ts";
 
 type Prepared = {
   readonly record: ActionRecord | MoveRecord;
@@ -41,9 +45,12 @@ const PREPARE: Readonly<Record<Exclude<InvocationAction, "restart">, Prepare>> =
   cancel: (_, { id }) => ({ record: { kind: "cancel", id } }),
   kill: (_, { id }) => ({ record: { kind: "kill", id } }),
   pause: (_, { id }) => ({ record: { kind: "pause", id } }),
-  resume: ({ tables }, row, { deployment = "keep" }) => ({
-    record: { kind: "resume", id: row.id, deployment: deploymentFor(tables, row, deployment) },
-  }),
+  resume: ({ tables }, row, { deployment: wanted }) => {
+    // A deployment in the record counts as the operator's choice, which would pin a call that is still free to move.
+    const isFree = wanted === undefined && isUnreached(row) && row.extras?.hasRequestedDeployment !== true;
+    const deployment = isFree ? undefined : deploymentFor(tables, row, wanted ?? "keep");
+    return { record: { kind: "resume", id: row.id, deployment } };
+  },
   purge: (_, { id }, { journalOnly = false }) => ({ record: { kind: "purge", id, journalOnly } }),
   reschedule: (engine, { id }, { at, delayMs }) => ({
     record: { kind: "reschedule", id, startAt: engineTime(engine, at, delayMs) },
@@ -51,6 +58,7 @@ const PREPARE: Readonly<Record<Exclude<InvocationAction, "restart">, Prepare>> =
   "complete-step": prepareCompleteStep,
   move: prepareMove,
   "abandon-calls": (_, { id }) => ({ record: { kind: "abandon-calls", id } }),
+  "record-outcome": ({ tables }, { id }, request) => finish(prepareRecordOutcome(tables, id, request)),
 };
 
 /**
@@ -83,7 +91,10 @@ export async function performAction(
   if (dryRun) return previewAction(engine, row, { ...request, action });
   const done = movedBefore(engine, row, request);
   if (done !== undefined) return done;
-  const { record, reason } = PREPARE[action](engine, row, request);
+  const { record, reason } =
+    action === "record-outcome"
+      ? await withPauses(engine, () => prepareRecordOutcome(engine.tables, row.id, request))
+      : PREPARE[action](engine, row, request);
   const place = alreadyOn(engine, row, request) === undefined ? {} : { onlyResumed: true };
   return { ...answerOf(row, request, await engine.propose(record, documents), reason), ...place };
 }

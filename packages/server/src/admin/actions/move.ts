@@ -66,8 +66,6 @@ export function prepareMove(
   const verdict = verdictFor(engine, row, deployment, request.verdicts);
   if (verdict?.kind === "stops")
     throw new HoldfastError("move-would-stop", { ...about, reason: verdict.reason });
-  if (verdict?.valuesNotCompared === true)
-    return { record, reason: `pinned to ${deployment} without a full comparison of step values${stays}` };
   if (verdict?.kind === "goes-on") return moved;
   if (request.unchecked === true)
     return { record, reason: `pinned to ${deployment} without a compatibility check${stays}` };

@@ -25,6 +25,16 @@ const box = object("box", {
       throw new TerminalError("declined");
     });
   },
+  order: async (ctx, next: string | null) => {
+    if (next !== null) return await ctx.call(box.order, next, null);
+    try {
+      await ctx.run("charge", () => {
+        throw new TerminalError("declined");
+      });
+    } finally {
+      await ctx.run("notify", () => {});
+    }
+  },
   fail: async (ctx, next: string | null) => {
     if (next !== null) await ctx.call(box.fail, next, null);
     throw new TerminalError("out of stock");
@@ -172,4 +182,25 @@ it("sends a batch of Restate's API to its owner in one request, newest first", a
   });
   await post("/internal/invocations_batch_operations/pause", { invocation_ids: [ids[1], ids[2], ids[0]] });
   assert.deepEqual(requests, [ids.toReversed()]);
+});
+
+it("groups the questions of all partitions, and passes the answers to callees in other partitions", async (t) => {
+  const { send, counted, bulk, keyIn } = await serve(t);
+  await send(`/box/${keyIn(0)}/order`);
+  await send(`/box/${keyIn(1)}/order`, keyIn(2));
+  await counted("result=failure", 3);
+  const order = { action: "restart", fromCommand: "failed", filter: { result: "failure" } };
+  for (const dryRun of [true, false]) {
+    const { done, failedCount, questions } = await bulk({ ...order, dryRun });
+    assert.deepEqual([done, failedCount], [0, 2]);
+    assert.deepEqual(
+      questions.map(({ name, kind, count }) => [name, kind, count]),
+      [["notify", "after-failure", 2]],
+    );
+  }
+  // This invocation has no step with the name.
+  await send(`/box/${keyIn(2)}/fail`);
+  await counted("result=failure", 4);
+  const { done, failed, questions } = await bulk({ ...order, keep: ["notify"] });
+  assert.deepEqual([done, failed, questions], [3, [], undefined]);
 });

@@ -39,7 +39,7 @@ export function noteMoveVerdict(tables: Tables, id: string, deployment: string, 
   if (services.get(service)?.code !== code) services.set(service, { code, commandCounts: new Map() });
   const counts = services.get(service)?.commandCounts;
   counts?.delete(id);
-  const isRejected = verdict.kind !== "goes-on" && verdict.valuesNotCompared !== true;
+  const isRejected = verdict.kind !== "goes-on";
   if (isRejected && counts !== undefined && counts.size < REJECTED_MAX) counts.set(id, row.commandCount);
 }
 

@@ -3,8 +3,10 @@
 import {
   ACTION_RECORDS,
   actionFieldsOf,
+  breakingChangesOf,
   deploymentAt,
   objectKeyOf,
+  splitStreamKey,
   type ActionFieldTypes,
   type ActionRecord,
   type RuleContent,
@@ -59,6 +61,8 @@ export function entryTextOf(tables: Tables, body: RecordBody): AuditEntryText | 
     }
     case "patch-state":
       return ofState(tables, body);
+    case "trim-streams":
+      return body.cause === "operator" ? ofStreams(tables, body) : undefined;
     case "invoke": {
       const when = body.startAt > 0 && `starts at ${iso(body.startAt)}`;
       const told = { action: "send", target: targetText(body.target), invocationId: body.id };
@@ -88,6 +92,9 @@ export function entryTextOf(tables: Tables, body: RecordBody): AuditEntryText | 
     case "timers-fired":
     case "expire":
     case "emit-event":
+    case "delete-events":
+    case "redeliver-event":
+    case "forget-events":
     case "keep-documents":
     case "receive":
     case "set-placement":
@@ -132,6 +139,7 @@ function ofAction(tables: Tables, body: ActionRecord): AuditEntryText {
     duration: (value) => formatDuration(value),
     deployment: (value) => movedTo(tables, id, value),
     completion: (value) => tables.invocations.get(id)?.open.get(value)?.detail,
+    outcome: (value) => value,
     // Omit the result, because the detail is shown to viewers and written to the server's log.
     result: () => undefined,
   };
@@ -183,18 +191,29 @@ function ofState(tables: Tables, body: Of<"patch-state">): AuditEntryText {
     if (!isSame && changed.push([name, value]) === STATE_NAMES_MAX) break;
   }
   if (changed.length < STATE_NAMES_MAX) skipRemoved();
+  const isListOnly = body.removedLists !== undefined && changed.length + removed.length === 0;
   const values = changed.map(([name, value]) => `${name}=${beginningOf(value)}`);
   return {
-    action: body.entries.length === 0 ? "clear state" : "set state",
+    action: isListOnly ? "delete list" : body.entries.length === 0 ? "clear state" : "set state",
     target: `${body.service}/${body.key}`,
     ...detail(
       inScope(body),
       changed.length > 0 && `set ${changed.map(([name]) => name).join(", ")}`,
       removed.length > 0 && `removed ${removed.join(", ")}`,
       body.clearsLists === true && "deleted its lists",
+      body.removedLists && `deleted the list ${body.removedLists.join(", ")}`,
     ),
     ...(values.length === 0 ? {} : { value: values.join(", ") }),
   };
+}
+
+function ofStreams({ sequences }: Tables, { keys }: Of<"trim-streams">): AuditEntryText {
+  const streams = keys.filter((key) => (sequences.streams.get(key)?.bytes ?? 0) > 0).map(splitStreamKey);
+  const [only, other] = streams;
+  if (only !== undefined && other === undefined)
+    return { action: "delete stream", target: only.name, ...detail(inScope(only)) };
+  const names = streams.map(({ name, scope }) => (scope === undefined ? name : `${name} in scope ${scope}`));
+  return { action: "delete streams", target: `${streams.length} streams`, ...detail(names.join(", ")) };
 }
 
 /** Omits header values, which are secrets. */
@@ -214,6 +233,7 @@ function ofDeployment(
     return { action: "change deployment", target: `${body.id} ${body.url}`, ...detail(moved, headers) };
   }
   if (body.dryRun) return undefined;
+  const breaks = breakingChangesOf(tables, body);
   const known = body.force ? deploymentAt(tables, body.url)?.id : undefined;
   const services = body.manifest.services.map(({ name }) => {
     const newest = tables.service(name)?.deployment;
@@ -224,7 +244,7 @@ function ofDeployment(
     target: body.url,
     ...detail(
       known !== undefined && `re-registered ${known}`,
-      body.breaking && "breaking",
+      body.breaking && (breaks.length === 0 ? "breaking" : `breaking (${breaks.join("; ")})`),
       `serves ${services.join(", ")}`,
       headers,
     ),
@@ -312,7 +332,7 @@ function settled(result: Result, which: Part): Pick<AuditEntryText, "detail" | "
   };
 }
 
-function inScope({ scope }: { readonly scope?: string }): Part {
+function inScope({ scope }: { readonly scope?: string | undefined }): Part {
   return scope !== undefined && `in scope ${scope}`;
 }
 

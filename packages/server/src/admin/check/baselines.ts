@@ -5,7 +5,7 @@ import { baselineOf, verdictOfManifest, type Baseline, type Verdict } from "@hol
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import type { Trials } from "../../invoker/trials.ts";
-import type { TrialCase, TrialInput } from "./trial-cases.ts";
+import { runTrial, type TrialCase, type TrialInput } from "./trial-cases.ts";
 
 export class Baselines {
   readonly #engine: EngineAccess;
@@ -16,7 +16,7 @@ export class Baselines {
   }
 
   /** Resolves with undefined if there is no current code, or if that code cannot look ahead. Never rejects. */
-  async of(trial: TrialCase, { start, journal }: TrialInput): Promise<Baseline | undefined> {
+  async of(trial: TrialCase, input: TrialInput): Promise<Baseline | undefined> {
     const { current, subject } = trial;
     const code = this.#engine.tables.deployments.get(current ?? "");
     if (code === undefined) return current === undefined ? undefined : "unreachable";
@@ -24,7 +24,7 @@ export class Baselines {
     if (known !== undefined) return baselineOf(known);
     const trials = this.#trials.get(code.id) ?? this.#engine.trialsOn(code);
     this.#trials.set(code.id, trials);
-    return this.from(trial, await trials.judge({ ...start, deployment: code.id }, journal));
+    return this.from(trial, await runTrial(trials, input, code.id));
   }
 
   /** Extracts the baseline from a verdict of the current code. */

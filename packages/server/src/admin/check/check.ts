@@ -7,8 +7,6 @@ import {
   isReplacedSchedule,
   needsBaseline,
   OPEN_STATUSES,
-  losesStrictness,
-  STRICT_UNSUPPORTED,
   verdictOfManifest,
   type Baseline,
   type CheckReport,
@@ -19,7 +17,15 @@ import type { Code, EngineAccess } from "../../engine/engine-access.ts";
 import type { Trials } from "../../invoker/trials.ts";
 import { eachMatch, type ReadFilter } from "../invocations/invocation-search.ts";
 import { Baselines } from "./baselines.ts";
-import { bytesOf, invocationCase, scheduleCases, type TrialCase, type TrialInput } from "./trial-cases.ts";
+import { batchCases } from "./batch-cases.ts";
+import {
+  bytesOf,
+  invocationCase,
+  runTrial,
+  scheduleCases,
+  type TrialCase,
+  type TrialInput,
+} from "./trial-cases.ts";
 
 export { checkedInvocation } from "./trial-cases.ts";
 
@@ -46,7 +52,7 @@ export type CheckOptions = {
   readonly isStopped?: () => boolean;
   /** Replays the journals without a look-ahead and without baselines. See `matchesJournal`. */
   readonly isReplayOnly?: boolean;
-  /** Also checks the schedules. Their verdicts appear only in the report. */
+  /** Also checks the schedules and the open batches. Their verdicts appear only in the report. */
   readonly withSchedules?: boolean;
   /**
    * True if different code may have served the deployment `code.id` until now, so `code` cannot be the baseline for its
@@ -81,9 +87,16 @@ export async function checkInvocations(
   const services = new Set(code.manifest.services.map(({ name }) => name));
   const check = new Check(engine, code, options);
   try {
+    const batches = new Set<string>();
+    for await (const each of options.withSchedules === true ? batchCases(engine, filter) : []) {
+      if (isStopped?.() === true) break;
+      batches.add(each.invocation.id);
+      if (services.has(each.subject.service) || each.current === code.id) await check.add(each);
+      else check.tally.addOther(each.subject);
+    }
     for await (const row of openInvocations(engine, filter)) {
       if (isStopped?.() === true) break;
-      if (isLeftOut?.(row) === true) continue;
+      if (isLeftOut?.(row) === true || batches.has(row.id)) continue;
       const { id, journalLength, target } = row;
       if (services.has(target.service) || row.deployment === code.id)
         await check.add(invocationCase(engine, row, options.isReplayOnly !== true), (verdict) =>
@@ -133,7 +146,6 @@ class Check {
       this.tally.add(trial.subject, trial.invocation, verdict);
       onVerdict?.(verdict);
     };
-    if (losesStrictness(this.#code.manifest, () => trial.input().journal)) return count(STRICT_UNSUPPORTED);
     if (known !== undefined) return count(known);
     const input = trial.input();
     const bytes = bytesOf(input);
@@ -154,20 +166,14 @@ class Check {
 
   async #judge(trial: TrialCase, input: TrialInput): Promise<Verdict> {
     const { id } = this.#code;
-    const judge = (): Promise<Verdict> =>
-      this.#trials.judge({ ...input.start, deployment: id }, input.journal);
-    const verdict = await judge();
+    const verdict = await runTrial(this.#trials, input, id);
     if (this.#options.isReplayOnly === true) return verdict;
     let baseline: Baseline | undefined;
     if (trial.current === id)
       baseline = this.#options.mayBeReplaced === true ? undefined : this.#baselines.from(trial, verdict);
     else if (needsBaseline(verdict)) baseline = await this.#baselines.of(trial, input);
-    const isSchedule = trial.subject.schedule !== undefined;
-    const concluded = conclude(verdict, baseline, isSchedule);
-    if (baseline === "unreachable") return { ...concluded, isProvisional: true };
-    return concluded.valuesDiffer === true
-      ? conclude(verdict, baseline, isSchedule, await judge())
-      : concluded;
+    const concluded = conclude(verdict, baseline, trial.subject);
+    return baseline === "unreachable" ? { ...concluded, isProvisional: true } : concluded;
   }
 
   async #until(isDone: () => boolean): Promise<void> {

@@ -7,19 +7,27 @@ import { ServerResponse } from "node:http";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 
-import { FrameWriter, JOURNALS_END, type JournalLine, type JournalsOptions } from "@holdfast/protocol";
+import {
+  FrameWriter,
+  isEventQuery,
+  JOURNALS_END,
+  type EventQuery,
+  type JournalLine,
+  type JournalsOptions,
+} from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { partitionNumbers, streamFrom, type Job } from "../../engine/partition-jobs.ts";
-import { boolean, list, readFields, text } from "../../http/json-request.ts";
+import { boolean, invalid, list, readFields, record, text } from "../../http/json-request.ts";
 import { noteReading } from "../audit/noted-reading.ts";
 import { deploymentUse } from "../deployments/deployment-use.ts";
 import { jsonOf, readQuery, type AdminExchange } from "../exchange.ts";
 import { resolveFilter } from "../invocations/invocation-lookup.ts";
 import { readFilter, type ReadFilter } from "../invocations/invocation-search.ts";
 import { Baselines } from "./baselines.ts";
+import { batchCases } from "./batch-cases.ts";
 import { openInvocations, REQUESTS_MAX } from "./check.ts";
-import { invocationCase, scheduleCases, type TrialCase } from "./trial-cases.ts";
+import { invocationCase, scheduleCases, startOf, type TrialCase } from "./trial-cases.ts";
 
 /** Lines are sent in chunks of about this many characters. */
 const PIECE_LENGTH: number = 64 * 1024;
@@ -33,7 +41,13 @@ export const JOURNALS: Job<{ readonly filter: ReadFilter; readonly options: Jour
 export async function sendJournals(exchange: AdminExchange): Promise<undefined> {
   const { engine, res } = exchange;
   readQuery(exchange);
-  const shape = { filter: readFilter, lookAhead: boolean, baselines: boolean, schedules: list(text) };
+  const shape = {
+    filter: readFilter,
+    lookAhead: boolean,
+    baselines: boolean,
+    schedules: list(text),
+    events: eventQueries,
+  };
   const { filter: given = {}, ...options } = readFields(jsonOf(exchange), shape);
   // After the headers, an unavailable partition can be reported only by closing the connection.
   (await deploymentUse(engine)).whole();
@@ -46,6 +60,14 @@ export async function sendJournals(exchange: AdminExchange): Promise<undefined> 
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "ERR_STREAM_PREMATURE_CLOSE") throw error;
   }
+}
+
+function eventQueries(value: unknown, path: string): NonNullable<JournalsOptions["events"]> {
+  const query = (given: unknown, at: string): EventQuery => {
+    if (isEventQuery(given)) return given;
+    throw invalid(`${at} must have the strings event, key and scope, and the numbers after and lookBackMs`);
+  };
+  return Object.fromEntries(record(list(query))(value, path));
 }
 
 /** The last line is sent only after all partitions have sent all of their lines. */
@@ -72,7 +94,7 @@ export async function* piecesOf(
   let piece = "";
   try {
     for await (const trial of casesOf(engine, filter, options)) {
-      pending.push(lineOf(trial, baselines));
+      pending.push(lineOf(trial, baselines, options.events?.[trial.invocation.id]));
       await baselines?.room();
       if (baselines !== undefined && pending.length < REQUESTS_MAX) continue;
       piece += `${JSON.stringify(await pending.shift())}\n`;
@@ -93,20 +115,29 @@ async function* casesOf(
   { lookAhead = false, schedules }: JournalsOptions,
 ): AsyncGenerator<TrialCase, void, void> {
   if (schedules !== undefined) return yield* scheduleCases(engine, filter, new Set(schedules));
-  for await (const row of openInvocations(engine, filter)) yield invocationCase(engine, row, lookAhead);
+  const batches = new Set<string>();
+  for await (const each of lookAhead ? batchCases(engine, filter) : []) {
+    batches.add(each.invocation.id);
+    yield each;
+  }
+  for await (const row of openInvocations(engine, filter))
+    if (!batches.has(row.id)) yield invocationCase(engine, row, lookAhead);
   if (lookAhead) yield* scheduleCases(engine, filter);
 }
 
-/** Reads the rows synchronously, and never rejects. */
-function lineOf(trial: TrialCase, baselines: Baselines | undefined): Promise<JournalLine> {
+/** Reads the journal synchronously, and never rejects. */
+async function lineOf(
+  trial: TrialCase,
+  baselines: Baselines | undefined,
+  queries: readonly EventQuery[] = [],
+): Promise<JournalLine> {
   const input = trial.input();
+  input.events?.add(queries);
+  const baseline = await baselines?.of(trial, input);
   const writer = new FrameWriter({ maxBodyBytes: ANY_SIZE });
-  writer.appendMessage(1, input.start);
+  writer.appendMessage(1, startOf(input));
   for (const { type, body } of input.journal) writer.append(type, 1, body);
   const { buffer, byteOffset, length } = writer.take();
   const frames = Buffer.from(buffer, byteOffset, length).toString("base64");
-  const line = { ...trial.invocation, ...trial.subject, frames };
-  return Promise.resolve(baselines?.of(trial, input)).then((baseline) =>
-    baseline === undefined ? line : { ...line, baseline },
-  );
+  return { ...trial.invocation, ...trial.subject, frames, ...(baseline && { baseline }) };
 }

@@ -2,7 +2,6 @@
 
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import { compileFunction } from "node:vm";
 
 import { checkNotes, conclude, GOES_ON } from "@holdfast/protocol";
 import { handler, object, serve, service, TerminalError, workflow } from "@holdfast/sdk";
@@ -36,40 +35,6 @@ const paid = (then: (ctx) => unknown) => async (ctx) => {
   await ctx.run("pay", work, { undo: work });
   return then(ctx);
 };
-const mailer = service("mailer", { report: () => {} });
-const reporting = (then: (ctx) => unknown) => async (ctx) => {
-  try {
-    return await afterSleep(then)(ctx);
-  } catch {
-    ctx.send(mailer.report);
-    return "failed";
-  }
-};
-const traced = (id: string) => async (ctx) => {
-  const span = { id: Math.random(), subject: id };
-  await ctx.run("pay", () => span && work());
-  return afterSleep(step)(ctx);
-};
-const compensating = (body) => async (ctx, input) => {
-  try {
-    await ctx.sleep("3d");
-    await body(ctx, input);
-  } catch (error) {
-    // A brace in a comment or a string does not end the block: }
-    if (String(error) !== "}") await refund(ctx);
-  }
-};
-const refund = (ctx) => ctx.run("refund", work);
-const refundWithoutFile = compileFunction(`return ${refund}`, ["work"])(work);
-const unlocking = (body) => async (ctx, input) => {
-  try {
-    await ctx.sleep("3d");
-    return await body(ctx, input);
-  } finally {
-    await ctx.run("unlock", work);
-  }
-};
-const readsZip = (ctx, input) => input.address.zip && step(ctx);
 const mails = (count: number) => async (ctx) => {
   for (let n = 0; n < count; n++) await ctx.run("mail", work);
   return ctx.signal("scanned");
@@ -122,18 +87,6 @@ const CASES: Record<string, Case> = {
       if ((await ctx.date.now()) > Date.now() + 2 * 86_400_000) fail("expired");
     }),
     expected: "incompatible throws",
-    alone: "unknown no-baseline",
-  },
-  "a step in a span with a random id": {
-    old: traced("a"),
-    next: traced("a"),
-    expected: "compatible",
-    alone: "unknown no-baseline",
-  },
-  "another id in such a step": {
-    old: traced("a"),
-    next: traced("b"),
-    expected: "unknown other-values",
     alone: "unknown no-baseline",
   },
   "a return after a sleep": { old: afterSleep(step), next: afterSleep(() => 1), expected: "compatible" },
@@ -203,6 +156,32 @@ const CASES: Record<string, Case> = {
   "the same signal after a new step": {
     old: scanned,
     next: async (ctx) => [await step(ctx), await ctx.signal("scanned")],
+    expected: "unknown other-wait",
+  },
+  "the same signal after a guarded new step": {
+    old: scanned,
+    next: async (ctx) => [ctx.since("ship") && (await step(ctx)), await scanned(ctx)],
+    expected: "compatible",
+  },
+  "a removed wait before a return": { old: scanned, next: async () => 1, expected: "unknown other-wait" },
+  "an awakeable that is no longer awaited before a step": {
+    old: async (ctx) => [await ctx.awakeable().promise, await step(ctx)],
+    next: async (ctx) => [ctx.awakeable(), await step(ctx)],
+    expected: "unknown other-wait",
+  },
+  "a new sleep and step before a pending sleep in another function": {
+    old: afterSleep(step),
+    next: async (ctx) => [await ctx.sleep("1d"), await ctx.run("nudge", work), await afterSleep(step)(ctx)],
+    expected: "unknown other-wait",
+  },
+  "a shorter timeout": {
+    old: async (ctx) => [await ctx.signal("paid", { timeout: "3d" }), await step(ctx)],
+    next: async (ctx) => [await ctx.signal("paid", { timeout: "1d" }), await step(ctx)],
+    expected: "compatible",
+  },
+  "a shorter last sleep": {
+    old: (ctx) => ctx.sleep("3d"),
+    next: (ctx) => ctx.sleep("1d"),
     expected: "compatible",
   },
   "a new sleep and step before a pending sleep": {
@@ -215,9 +194,9 @@ const CASES: Record<string, Case> = {
     next: async (ctx) => [await ctx.sleep("1d"), await afterSleep(step)(ctx)],
     expected: "unknown other-wait",
   },
-  "a shorter sleep": {
-    old: afterSleep(step),
-    next: async (ctx) => [await ctx.sleep("1d"), await step(ctx), await ctx.sleep("3d", "returns")],
+  "a shorter named sleep": {
+    old: async (ctx) => [await ctx.sleep("3d", "grace"), await step(ctx)],
+    next: async (ctx) => [await ctx.sleep("1d", "grace"), await step(ctx)],
     expected: "compatible",
   },
   "a signal that has left a race": {
@@ -258,70 +237,10 @@ const CASES: Record<string, Case> = {
     expected: "unknown undo-removed",
     alone: "unknown no-baseline",
   },
-  "a new TypeError that a catch block compensates": {
-    old: compensating(step),
-    next: compensating(readsZip),
-    expected: "unknown throws",
-    alone: "unknown no-baseline",
-  },
-  "a new TypeError that a catch block reports with a send": {
-    old: reporting(step),
-    next: reporting(readsZip),
-    expected: "unknown throws",
-    alone: "unknown no-baseline",
-  },
-  "an error that both versions compensate": {
-    old: compensating(late),
-    next: compensating(late),
-    expected: "compatible",
-    alone: "unknown no-baseline",
-  },
-  "a new catch block for an old error": {
-    old: afterSleep(late),
-    next: compensating(late),
-    expected: "compatible",
-    alone: "unknown no-baseline",
-  },
-  "a removed catch block, which may have rethrown the error": {
-    old: compensating(late),
-    next: afterSleep(late),
-    expected: "unknown throws",
-    alone: "unknown no-baseline",
-  },
-  "a new catch block that is not entered": {
-    old: afterSleep(step),
-    next: compensating(step),
-    expected: "compatible",
-  },
-  "a new TypeError before a step in a finally block": {
-    old: unlocking(step),
-    next: unlocking(readsZip),
-    expected: "unknown throws",
-    alone: "unknown no-baseline",
-  },
-  "a new TypeError in a catch block, before a step in a finally block": {
-    old: compensating(late),
-    next: unlocking(readsZip),
-    expected: "unknown throws",
-    alone: "unknown no-baseline",
-  },
-  "a catch block whose source file the current code cannot read": {
-    old: compileFunction(`return ${compensating}`, ["refund"])(refundWithoutFile)(late),
-    next: compensating(late),
-    expected: "compatible",
-    alone: "unknown no-baseline",
-  },
-  "a new finally block after the last wait": {
-    old: afterSleep(() => 1),
-    next: unlocking(() => 1),
-    expected: "compatible",
-    alone: "unknown no-baseline",
-  },
   "another step with the name of a completed one": {
     old: mails(1),
     next: mails(2),
-    expected: "unknown inserted",
-    alone: "compatible",
+    expected: "unknown other-wait",
   },
   "a call whose input the callee's new schema rejects": {
     old: afterSleep((ctx) => ctx.call(callee, {})),
@@ -425,15 +344,16 @@ describe("a check of new code", () => {
     assert.deepEqual([executed, ids.map((id) => rowOf(id).journalLength)], [steps, lengths]);
     assert.deepEqual(
       [report.compatible, report.incompatible, report.unknown, report.upToWait],
-      [report.goOn, report.stop, report.cannotTell, 4],
+      [report.goOn, report.stop, report.cannotTell, 6],
     );
+    assert.match(checkNotes(report).join(), /does not cover: .*step results without an output schema/);
   });
 
   it("reports unchanged code as compatible, and counts the invocations that fail with both versions", async () => {
     const report = await post("/check", { url: (await served(casesService("old"))).url });
     assert.deepEqual(
       [report.compatible, report.groups, report.alreadyFailing.count],
-      [entries.length, [], 2],
+      [entries.length, [], 1],
     );
   });
 
@@ -555,6 +475,21 @@ it("serves stored state and settled promises to the look-ahead", async () => {
 });
 
 it("the verdict from an SDK that cannot look ahead is unknown", () => {
-  const verdict: Json = conclude(GOES_ON, undefined, false);
+  const verdict: Json = conclude(GOES_ON, undefined);
   assert.deepEqual([verdict.kind, verdict.cause], ["cannot-tell", "sdk"]);
+});
+
+it("knows the duration of a pending sleep that is not the last journal entry", async () => {
+  const version = (first: string) =>
+    service("shop", {
+      run: async (ctx) => [await Promise.all([ctx.sleep(first), ctx.sleep("1h")]), await step(ctx)],
+    });
+  await using first = await createTestEngine({ services: [version("3d")], log() {} });
+  await first.send(version("3d").run);
+  await first.advance("2h");
+  const check = ({ engine }) =>
+    checkInvocations(engine, engine.tables.deployments.get(engine.tables.service("shop").deployment));
+  assert.equal((await check(first)).compatible, 1);
+  await using second = await first.restart([version("1d")]);
+  assert.equal((await check(second)).unknown, 1);
 });

@@ -19,6 +19,7 @@ export function mergeReports(reports: readonly CheckReport[]): CheckReport {
     reports.flatMap(({ otherServices }) => Object.entries(otherServices)),
     ([service]) => service,
   );
+  const notChecked = reports.find((report) => report.notChecked !== undefined)?.notChecked;
   return {
     total: compatible + incompatible + unknown,
     compatible,
@@ -28,7 +29,8 @@ export function mergeReports(reports: readonly CheckReport[]): CheckReport {
     stop: incompatible,
     cannotTell: unknown,
     upToWait: sum(({ upToWait }) => upToWait),
-    valuesNotCompared: sum(({ valuesNotCompared }) => valuesNotCompared),
+    valuesNotCompared: compatible,
+    ...(notChecked && { notChecked }),
     alreadyFailing: {
       count: sum(({ alreadyFailing }) => alreadyFailing.count),
       invocations: reports.flatMap(({ alreadyFailing }) => alreadyFailing.invocations).slice(0, LISTED_MAX),

@@ -16,8 +16,11 @@ import {
 } from "@holdfast/engine";
 import {
   encodeMessage,
+  EVENT_ROUNDS_MAX,
+  FIRST_AWAKEABLE_SIGNAL,
   flowOf,
   formatInvocationId,
+  LACKS_EVENTS,
   MessageType,
   RAW_INVOCATION_ID_BYTES,
   SCHEDULE_DUE_HEADER,
@@ -27,18 +30,24 @@ import {
   type Result,
   type StartMessage,
   type TrialSubject,
+  type Verdict,
 } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
+import type { Trials } from "../../invoker/trials.ts";
 import type { ReadFilter } from "../invocations/invocation-search.ts";
+import { EventLookups, listTails, STORED_BYTES_MAX } from "./retained-data.ts";
 
-/** The maximum size of the state, and of the promises, in one replay check. */
-const STORED_BYTES_MAX: number = 1024 * 1024;
 /** A placeholder for the id of a schedule's next run. */
 const NEXT_RUN_ID = formatInvocationId(new Uint8Array(RAW_INVOCATION_ID_BYTES));
 const utf8 = new TextEncoder();
 
-export type TrialInput = { readonly start: StartMessage; readonly journal: readonly JournalEntry[] };
+export type TrialInput = {
+  readonly start: StartMessage;
+  readonly journal: readonly JournalEntry[];
+  /** Absent without a look-ahead. */
+  readonly events?: EventLookups;
+};
 
 export type TrialCase = {
   readonly subject: TrialSubject;
@@ -58,7 +67,13 @@ export function invocationCase(
   const { tables } = engine;
   const { service, handler, kind } = row.target;
   return {
-    subject: { service, handler, kind, usesRestateSdk: usesRestateSdk(row) },
+    subject: {
+      service,
+      handler,
+      kind,
+      usesRestateSdk: usesRestateSdk(row),
+      ...(isAtCommand(row) && { isAtCommand: true }),
+    },
     invocation: checkedInvocation(row),
     current: row.deployment ?? tables.service(service)?.deployment,
     createdAt: row.createdAt,
@@ -67,9 +82,41 @@ export function invocationCase(
       const start = trialStart(tables, row, journal, engine.now());
       if (!looksAhead) return { start, journal };
       const now = Math.max(engine.now(), row.status === "scheduled" ? row.scheduledAt : 0);
-      return { start: { ...start, ...storedData(tables, row.target, now) }, journal };
+      const stored = storedData(tables, row.target, now);
+      const sleeps = [...row.open].flatMap(([id, open]) =>
+        open.kind === "sleep" ? [[id, open.since] as const] : [],
+      );
+      const events = new EventLookups(() => engine.tables, row);
+      return { start: { ...start, ...stored, lookAhead: { ...stored.lookAhead, sleeps } }, journal, events };
     },
   };
+}
+
+function isAtCommand({ status, awaiting, open, namedSignals }: Readonly<Invocation>): boolean {
+  if (namedSignals.size > 0) return false;
+  if (status !== "suspended" || awaiting === undefined)
+    return [...open.values()].some(({ kind }) => kind === "run");
+  return (
+    awaiting.namedSignals.length === 0 && awaiting.signals.every((index) => index < FIRST_AWAKEABLE_SIGNAL)
+  );
+}
+
+/** Returns the Start message with the events that have been looked up so far. */
+export function startOf({ start, events }: TrialInput): StartMessage {
+  return start.lookAhead && events
+    ? { ...start, lookAhead: { ...start.lookAhead, events: events.all } }
+    : start;
+}
+
+/** Runs a replay check, and repeats it for as long as the handler waits for retained events that it has not received. */
+export async function runTrial(trials: Trials, input: TrialInput, deployment: string): Promise<Verdict> {
+  for (let round = 0; round <= EVENT_ROUNDS_MAX; round++) {
+    const verdict = await trials.judge({ ...startOf(input), deployment }, input.journal);
+    const outcome = input.events?.add(verdict.outlook?.eventQueries ?? []) ?? "none";
+    if (outcome === "none") return verdict;
+    if (outcome === "full") break;
+  }
+  return LACKS_EVENTS;
 }
 
 export function checkedInvocation({ id, target, extras }: Readonly<Invocation>): CheckedInvocation {
@@ -82,12 +129,13 @@ export function checkedInvocation({ id, target, extras }: Readonly<Invocation>):
 }
 
 /** Returns the Start fields that enable the look-ahead. */
-function storedData(
+export function storedData(
   tables: Tables,
   target: Target,
   now: number,
 ): Pick<StartMessage, "state" | "partialState"> & Required<Pick<StartMessage, "lookAhead">> {
   if (target.kind === "plain") return { state: [], partialState: true, lookAhead: { now } };
+  const lists = listTails(tables, target);
   const object = tables.objects.get(objectKeyOf(target));
   const state: Array<readonly [string, Uint8Array]> = [];
   let stateBytes = 0;
@@ -105,7 +153,7 @@ function storedData(
   return {
     state,
     partialState: stateBytes > STORED_BYTES_MAX,
-    lookAhead: promiseBytes > STORED_BYTES_MAX ? { now } : { now, promises },
+    lookAhead: promiseBytes > STORED_BYTES_MAX ? { now, lists } : { now, lists, promises },
   };
 }
 
@@ -115,6 +163,7 @@ export function bytesOf({ start, journal }: TrialInput): number {
   for (const [, value] of start.state) bytes += value.length;
   for (const [, result] of start.lookAhead?.promises ?? [])
     if (result.kind === "value") bytes += result.value.length;
+  for (const { items } of start.lookAhead?.lists ?? []) for (const item of items) bytes += item.length;
   return bytes;
 }
 
@@ -169,12 +218,17 @@ function scheduleCase(engine: EngineAccess, row: Readonly<ScheduleRow>): TrialCa
       const value = utf8.encode(settings.input === undefined ? "" : JSON.stringify(settings.input));
       const body = encodeMessage({ type: MessageType.Input, headers, value });
       const journal = [{ type: MessageType.Input, body, at: due, attempt: 0, deployment: "", cause: "" }];
-      return { start: { ...firstStart(target, name), ...flow, ...storedData(tables, target, due) }, journal };
+      const start = { ...firstStart(target, name), ...flow, ...storedData(tables, target, due) };
+      return {
+        start,
+        journal,
+        events: new EventLookups(() => engine.tables, { createdAt: due, extras: undefined }),
+      };
     },
   };
 }
 
-function firstStart(
+export function firstStart(
   { service, handler, key }: Target,
   seed: string,
 ): Omit<StartMessage, "state" | "partialState"> {

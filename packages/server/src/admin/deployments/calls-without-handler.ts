@@ -26,7 +26,8 @@ export function callsWithoutHandler(
       const blocksKey = kind === undefined ? next.kind === "object" : kind === "exclusive";
       return [
         `${counted(count, "delayed or queued call")} to ${next.name}/${handler} will have no handler`,
-        `Each call still starts when it is due, then fails, and is ${isKilled ? "killed" : "paused"} when its retries run out`,
+        "Each call runs on the earlier deployment if that still serves the handler",
+        `Otherwise, it still starts when it is due, then fails, and is ${isKilled ? "killed" : "paused"} when its retries run out`,
         ...(blocksKey ? ["It blocks other calls to the same key until it completes"] : []),
         `${isKilled ? "Unless it was killed, it" : "It"} resumes automatically when a release restores the handler`,
       ].join(". ");

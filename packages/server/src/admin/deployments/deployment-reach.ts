@@ -5,7 +5,6 @@ import { IN_PROCESS_SCHEME } from "@holdfast/engine";
 import type { EndpointManifest } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import type { Engine } from "../../engine/engine.ts";
 
 export function discoverAgain(
   engine: EngineAccess,
@@ -15,8 +14,8 @@ export function discoverAgain(
 }
 
 /** Returns true if the deployment does not respond. */
-export async function isSilent(engine: Engine, row: Readonly<DeploymentRow>): Promise<boolean> {
-  if (row.url.startsWith(IN_PROCESS_SCHEME)) return !engine.hasOwnCode;
+export async function isSilent(engine: EngineAccess, row: Readonly<DeploymentRow>): Promise<boolean> {
+  if (row.url.startsWith(IN_PROCESS_SCHEME)) return engine.hasOwnCode !== true;
   return await discoverAgain(engine, row).then(
     () => false,
     () => true,

@@ -8,6 +8,7 @@ import type { EngineAccess } from "../../engine/engine-access.ts";
 import { tryEverywhere, type Job } from "../../engine/partition-jobs.ts";
 import type { ReleaseSource } from "../../history/releases.ts";
 import type { AdminSettings } from "../admin-settings.ts";
+import { returningNameProblem } from "../triggers/returning-names.ts";
 import { allDeployments } from "./deployment-lookup.ts";
 
 type PartitionUse = {
@@ -110,6 +111,9 @@ export async function proposeRemoval(
   force: boolean,
 ): Promise<Outcome> {
   const row = engine.tables.deployments.get(id);
+  // Without force, the state machine rejects the removal of any deployment that receives new calls.
+  const problem = force && row !== undefined ? await returningNameProblem(engine, row) : undefined;
+  if (problem !== undefined) return { ok: false, code: "deployment-in-use", message: problem };
   if (force || row === undefined || use.live(row) === row.live)
     return await engine.propose({ kind: "remove-deployment", id, force });
   const pinned = counted(use.live(row), "in-flight invocation is", "in-flight invocations are");

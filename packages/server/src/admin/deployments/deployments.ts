@@ -21,6 +21,7 @@ import {
   type RegisterDeploymentResponse,
   type ServiceChange,
   type ServiceManifest,
+  type TriggerChange,
   shownAddress,
 } from "@holdfast/protocol";
 
@@ -32,7 +33,8 @@ import { refusalOf } from "../../ingress/outcome.ts";
 import { declaredWarnings } from "../../schedules/schedule-review.ts";
 import { jsonOf, param, queryBoolean, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
 import { restateDeployment } from "../restate/deployment-view.ts";
-import { schedulesLeftRunning } from "../schedules/left-running.ts";
+import { compareTriggers } from "../triggers/compare.ts";
+import { declaredRenames, renamedRuleWarnings } from "../triggers/renamed-rules.ts";
 import { callsWithoutHandler } from "./calls-without-handler.ts";
 import { allDeployments, requireDeployment, takingOver } from "./deployment-lookup.ts";
 import { deploymentUse, proposeRemoval, useBeforeRemoval, type DeploymentUse } from "./deployment-use.ts";
@@ -60,10 +62,12 @@ export async function registerDeployment(exchange: AdminExchange): Promise<Admin
   const {
     url,
     release: label,
+    checkCalls,
     ...given
   } = readFields(jsonOf(exchange), {
     url: text,
     release: text,
+    checkCalls: boolean,
     additionalHeaders: record(text),
     force: boolean,
     breaking: boolean,
@@ -72,7 +76,11 @@ export async function registerDeployment(exchange: AdminExchange): Promise<Admin
   });
   const address = readUrl(required(url, "url"));
   if (label !== undefined && !isReleaseName(label)) throw invalid(RELEASE_NAME_RULE, { field: "release" });
-  return await register(exchange, address, { ...given, ...(label !== undefined && { release: { label } }) });
+  const release: ReleaseRequest = {
+    ...(label !== undefined && { label }),
+    ...(checkCalls === true && { checksCalls: true }),
+  };
+  return await register(exchange, address, { ...given, ...(Object.keys(release).length > 0 && { release }) });
 }
 
 /**
@@ -105,7 +113,7 @@ async function register(exchange: AdminExchange, url: string, given: Registratio
   const use = await deploymentUse(engine, true);
   // A real registration proceeds without a partition, and its response then reports that partition.
   if (dryRun) use.whole();
-  const { outcome, changes, before } = await exchange.deployments.change(
+  const { outcome, changes, triggers, before } = await exchange.deployments.change(
     () => deploymentAt(engine.tables, url),
     async (known) => {
       // Omitted options keep their values, so registering the same address again changes nothing.
@@ -117,7 +125,12 @@ async function register(exchange: AdminExchange, url: string, given: Registratio
         isLambda: known?.manifest.restate?.lambda !== undefined,
       });
       return async () => ({
-        changes: changesOf(use, manifest, known?.id),
+        ...changesOf(
+          use,
+          manifest,
+          known?.id,
+          await compareTriggers(engine, { services: manifest.services, deployment: known?.id }),
+        ),
         before: known && releaseOf(engine.tables, known),
         outcome: await engine.propose({
           kind: "register-deployment",
@@ -135,7 +148,8 @@ async function register(exchange: AdminExchange, url: string, given: Registratio
     },
   );
   if (!outcome.ok) {
-    const details = outcome.code === "breaking-change" ? { url, changes } : { url };
+    const details =
+      outcome.code === "breaking-change" ? { url, changes, ...(triggers && { triggers }) } : { url };
     throw release?.intent === undefined ? refusalOf(outcome, details) : switchRefusal(outcome, details);
   }
   const row = engine.tables.deployments.get(outcome.detail?.id ?? "");
@@ -149,7 +163,9 @@ async function register(exchange: AdminExchange, url: string, given: Registratio
     created,
     ...(replaced && { replaced }),
     dryRun,
-    changes: row !== undefined && outcome.detail?.unchanged === true ? noChanges(use, row) : changes,
+    ...(row !== undefined && outcome.detail?.unchanged === true
+      ? { changes: noChanges(use, row) }
+      : { changes, ...(triggers && { triggers }) }),
   };
   const headersOf = row === undefined ? [] : ["location", `/deployments/${row.id}`];
   return { status: created ? 201 : 200, body, headers: headersOf };
@@ -240,21 +256,23 @@ function standbyWarnings(engine: ReleaseSource, service: string, id: string): st
   return [`new calls still go to deployment ${current}. ${advice}`];
 }
 
-/**
- * Describes the change to each service. Warnings about schedules of other services are attached to the first added service,
- * because it is probably a renamed service.
- */
+/** Describes the changes. The first service also gets the warnings about the triggers of services that the release lacks. */
 function changesOf(
   engine: ReleaseSource,
-  manifest: EndpointManifest,
+  { services }: EndpointManifest,
   deployment: string | undefined,
-): ServiceChange[] {
-  const changes = manifest.services.map((service) => changeOf(engine, service, deployment));
-  const warned = changes.find(({ change }) => change === "added") ?? changes[0];
-  const warnings = schedulesLeftRunning(engine.tables, manifest, deployment);
-  return changes.map((each) =>
-    each === warned ? { ...each, warnings: [...each.warnings, ...warnings] } : each,
+  triggers: readonly TriggerChange[],
+): Pick<RegisterDeploymentResponse, "changes" | "triggers"> {
+  const names = new Set(services.map(({ name }) => name));
+  const byService = Map.groupBy(triggers, ({ service }) =>
+    names.has(service) ? service : services[0]?.name,
   );
+  const changes = services.map((service) => {
+    const change = changeOf(engine, service, deployment);
+    const warnings = byService.get(service.name)?.flatMap(({ warning }) => warning ?? []) ?? [];
+    return { ...change, warnings: [...change.warnings, ...warnings] };
+  });
+  return { changes, ...(triggers.length > 0 && { triggers }) };
 }
 
 /**
@@ -286,9 +304,35 @@ function changeOf(
     warnings: [
       ...warningsOf(known?.manifest, service, handlersRemoved),
       ...(handlersRemoved.length === 0 ? [] : callsWithoutHandler(engine, service)),
+      ...renameWarnings(engine, service, handlersAdded),
+      ...renamedRuleWarnings(engine.tables, declaredRenames(service)),
     ],
     ...scheduleWarningsOf(service),
   };
+}
+
+/**
+ * An invocation's ID and its partition are derived from the name that was called, so two names cannot share a key. A
+ * verified delivery is looked up under each name, but only within one partition.
+ */
+function renameWarnings(
+  { tables }: ReleaseSource,
+  service: ServiceManifest,
+  handlersAdded: readonly string[],
+): string[] {
+  const isServed = (name: string): boolean => {
+    const [former = "", handler = ""] = name.split("/");
+    return tables.service(former)?.handlers.has(handler) === true;
+  };
+  const renamed = service.handlers
+    .filter(({ name, renamedFrom = [] }) => handlersAdded.includes(name) && renamedFrom.some(isServed))
+    .filter(({ verifies }) => verifies !== true || tables.partitions.placement !== undefined)
+    .map(({ name }) => `${service.name}/${name}`);
+  if (renamed.length === 0) return [];
+  return [
+    `a rename does not transfer idempotency keys to ${renamed.join(", ")}, so a call or webhook delivery that a former name ` +
+      "accepted runs again if it is retried under the new name. Switch a sender to the new name only when it has nothing to retry",
+  ];
 }
 
 function scheduleWarningsOf(service: ServiceManifest): Pick<ServiceChange, "scheduleWarnings"> {

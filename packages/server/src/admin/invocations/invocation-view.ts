@@ -111,7 +111,7 @@ export async function detailOf(
     journalBytes: row.journalBytes,
     breaks: row.breaks.map(({ why, from, to }) => ({ why, from: iso(from), ...at("to", to) })),
     ...(streams === undefined ? {} : { streams }),
-    ...at("retentionUntil", row.keptUntil),
+    ...at("retentionUntil", Math.max(row.keptUntil, row.extras?.restartableUntil ?? 0)),
   };
   const { lastFailure } = summary;
   const facts = new JournalFacts([lastFailure, ...events.map(({ failure }) => failure)]);

@@ -8,6 +8,7 @@ import type { JournalEntryInfo } from "@holdfast/protocol";
 
 import { PAGE_BYTES_MAX } from "../../base/shown-length.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
+import { withOutcomes } from "./journal-outcomes.ts";
 import { JournalView } from "./journal-view.ts";
 
 export const PAGE_ENTRIES_MAX = 1_000;
@@ -30,7 +31,7 @@ export async function journalPage(
   row: Readonly<Invocation>,
   { from, limit, see }: JournalRequest,
 ): Promise<readonly JournalEntryInfo[]> {
-  const { journalLength } = row;
+  const { journalLength, status } = row;
   if (from >= journalLength) return [];
   const view = new JournalView(row);
   const walk = new JournalWalk(engine, row);
@@ -48,7 +49,7 @@ export async function journalPage(
     view.seeEarlier(entry, index);
     return true;
   });
-  return view.entries();
+  return status === "completed" ? withOutcomes(engine, row, view.entries()) : view.entries();
 }
 
 class JournalWalk {

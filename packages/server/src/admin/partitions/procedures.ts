@@ -12,6 +12,7 @@ import { CALLEES } from "../call-tree/callees.ts";
 import { TREE_NODES } from "../call-tree/tree-route.ts";
 import { TREE_ROWS } from "../call-tree/tree-rows.ts";
 import { PULSE } from "../changes.ts";
+import { FORGET_EVENTS } from "../events/event-routes.ts";
 import type { AdminScope } from "../exchange.ts";
 import { BLOCKER } from "../invocations/blocking-chain.ts";
 import { DECISIONS } from "../invocations/decisions.ts";
@@ -21,6 +22,7 @@ import { CANDIDATES, USED_DEPLOYMENTS, WHOLE_ID } from "../invocations/invocatio
 import { INVOCATIONS } from "../invocations/invocations.ts";
 import { NEXT_STARTS } from "../invocations/next-starts.ts";
 import { RULE_USES, usesOf } from "../limit-rules.ts";
+import { LISTS } from "../lists.ts";
 import { ownSamples } from "../metrics-route.ts";
 import { OBJECTS } from "../objects.ts";
 import { changeAction } from "../operator-actions.ts";
@@ -31,6 +33,7 @@ import { MATCHES } from "../search/search-route.ts";
 import { COUNTS } from "../server-counts.ts";
 import { ownHealth } from "../server-info.ts";
 import { STATE_KEYS } from "../state.ts";
+import { DELETE_STREAMS, deleteOwnStreams, STREAMS } from "../streams.ts";
 import { PING, type Part } from "./gather.ts";
 import { QUERY_ROWS } from "./query-rows.ts";
 import { HEALTH, SAMPLES } from "./server-status.ts";
@@ -52,6 +55,8 @@ const PARTS: ReadonlyArray<Part<never, unknown>> = [
   MATCHES,
   OBJECTS,
   STATE_KEYS,
+  LISTS,
+  STREAMS,
   BLOCKER,
   TREE_ROWS,
   TREE_NODES,
@@ -62,6 +67,7 @@ const PARTS: ReadonlyArray<Part<never, unknown>> = [
   CALL_NODES,
   CALLED_OFF,
   SENT,
+  FORGET_EVENTS,
 ];
 
 export function servePartition(scope: AdminScope & { readonly engine: EngineAccess }): void {
@@ -71,6 +77,12 @@ export function servePartition(scope: AdminScope & { readonly engine: EngineAcce
   for (const part of PARTS) partitions.serve<never, unknown>(part, (input) => part.run(engine, input));
   serveRemoteReads(engine);
   serveCalleeRestarts(engine);
+  partitions.serve(DELETE_STREAMS, ({ keys, operator }) => {
+    const audited = auditedEngine(engine, audit, operator, (entry) =>
+      settings.onAction?.(changeAction(entry)),
+    );
+    return deleteOwnStreams(audited, keys);
+  });
   partitions.serve(RULE_USES, () => usesOf(engine.tables));
   partitions.serve(QUERY_ROWS, (request) =>
     request === undefined ? [] : exportQueryRows(engine, settings, request),

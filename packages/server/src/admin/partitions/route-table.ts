@@ -71,6 +71,13 @@ const ROUTINGS: Readonly<Record<string, Routing>> = {
   "GET /services/{service}/promises/{key}/{name}": "key",
   "POST /services/{service}/promises/{key}/{name}/{verb}": "key",
 
+  // Lists and streams
+  "GET /lists": "merged",
+  "GET /services/{service}/lists/{key}": "key",
+  "DELETE /services/{service}/lists/{key}": "key",
+  "GET /streams": "merged",
+  "POST /streams/bulk-delete": "merged",
+
   // Operator sends. The route forwards the request itself.
   "POST /services/{service}/handlers/{handler}/send": "coordinator",
 
@@ -99,6 +106,7 @@ const ROUTINGS: Readonly<Record<string, Routing>> = {
   "GET /services/{service}/releases": "merged",
   "POST /services/{service}/roll-back": "merged",
   "POST /check": "merged",
+  "POST /check/triggers": "coordinator",
   "POST /journals": "merged",
 
   // Incidents and history
@@ -139,16 +147,27 @@ const ROUTINGS: Readonly<Record<string, Routing>> = {
   "POST /schedules/{name}/run": "coordinator",
   "POST /schedules/{name}/backfill": "coordinator",
 
+  // Events
+  "GET /events": "coordinator",
+  "DELETE /events": "coordinator",
+  "POST /events/redeliver": "coordinator",
+
   // Kafka
   "GET /subscriptions": "coordinator",
   "POST /subscriptions": "coordinator",
   "GET /subscriptions/{id}": "coordinator",
+  "PATCH /subscriptions/{id}": "coordinator",
   "DELETE /subscriptions/{id}": "coordinator",
   "GET /kafka-clusters": "coordinator",
   "POST /kafka-clusters": "coordinator",
   "GET /kafka-clusters/{name}": "coordinator",
   "PATCH /kafka-clusters/{name}": "coordinator",
   "DELETE /kafka-clusters/{name}": "coordinator",
+
+  // The webhook queue
+  "GET /webhook-queue": "merged",
+  "DELETE /webhook-queue": "merged",
+  "POST /webhook-queue/retry": "merged",
 
   // Routes that reject every request
   "POST /vqueues/{id}/pause": "coordinator",

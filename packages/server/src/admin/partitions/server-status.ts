@@ -1,6 +1,6 @@
 /** Combines the health reports and the metrics of all partitions. Both report a partition that does not respond. */
 
-import type { HealthInfo, PartitionInfo } from "@holdfast/protocol";
+import type { DataUsage, HealthInfo, PartitionInfo } from "@holdfast/protocol";
 
 import type { PartitionCalls, Procedure } from "../../engine/partition-calls.ts";
 import { sample, type Sample } from "../../metrics/sample.ts";
@@ -49,10 +49,23 @@ export async function healthOfAll(partitions: PartitionCalls, own: HealthInfo): 
     },
     memory: { residentBytes: sumOf(infos, ({ memory }) => memory.residentBytes) },
     ...(disks.length === 0 ? {} : { disk }),
+    data: totalUsage(infos.flatMap(({ data }) => data ?? [])),
     problems: [
       ...reports.flatMap((report, id) => (report === undefined ? [unavailable(id)] : [])),
       ...mergeProblems(reports.map((report) => report?.info.problems ?? [])),
     ],
+  };
+}
+
+function totalUsage(usages: readonly DataUsage[]): DataUsage {
+  const sum = (field: keyof DataUsage): number => sumOf(usages, (usage) => usage[field]);
+  return {
+    invocationBytes: sum("invocationBytes"),
+    stateBytes: sum("stateBytes"),
+    listBytes: sum("listBytes"),
+    streamBytes: sum("streamBytes"),
+    eventBytes: sum("eventBytes"),
+    protectedBytes: sum("protectedBytes"),
   };
 }
 

@@ -1,193 +1,254 @@
 /**
- * Determines which idempotency keys and callees a restart inherits. Kept commands are identified by position. A reissued
- * step is matched by its name. A reissued call is matched by its handler, and then by its input or its order.
+ * Determines what a restart inherits for the commands that it issues again: keys, results and callees. A step is matched by
+ * its name and order. A call is matched by its handler, and then by its input or its order.
  */
 import {
   fingerprintOf,
-  isAbortedRestart,
-  keptKeysOf,
-  restartOf,
+  neutralFingerprintOf,
   ROW_COST,
   type Inheritance,
   type InheritedCall,
-  type Invocation,
   type Tables,
   type Work,
 } from "@holdfast/engine";
-import {
-  ALL_STEPS,
-  completionIdsOf,
-  MessageType,
-  stepKey,
-  StepKeys,
-  type KeptKeys,
-} from "@holdfast/protocol";
+import { ALL_STEPS, type CallCommand, type OneWayCallCommand } from "@holdfast/protocol";
 
-import { refuseRenamed, refuseSecondRun } from "./edit-check.ts";
-import { refuseSecondEmit, refuseStaleEvent } from "./event-check.ts";
 import {
-  countNames,
+  askAbout,
+  askAboutAtMostOnce,
+  decide,
+  DEPTH_MAX,
+  inheritsWork,
+  type Asking,
+  type Decisions,
+  type Fate,
+  type PlanOptions,
+} from "./fates.ts";
+import {
   failureOf,
-  hasEffect,
-  hasSucceeded,
-  nameOf,
+  isNamed,
   newestOf,
   readHistory,
-  readsClock,
   refuseRemovedRestart,
   UnsafeRestart,
-  wasRefused,
   type History,
-  type Step,
 } from "./history.ts";
-import type { InputEdit } from "./input-edit.ts";
-import { filter, find, passOver } from "./pausing.ts";
-import { diagnose, repeatedFrom, type Diagnosis } from "./restart-point.ts";
-import { StateCheck } from "./state-check.ts";
-import { undoWithin, withoutUndo } from "./taken-back.ts";
-import { refuseSecondCommit } from "./transactions.ts";
+import { keptCallResultOf, keptCommandsOf, keysOf, type Cut } from "./kept-work.ts";
+import { filter } from "./pausing.ts";
+import { recognitionOf, type Recognition } from "./recognition.ts";
+import { staleSignals } from "./restart-point.ts";
+import { planState, stateInheritanceOf, type StatePlan } from "./state-plan.ts";
+import { choiceNameOf, hasEffect, isAction, isDone, isVoidFailure, nameOf, type Step } from "./step.ts";
 
-/**
- * The maximum number of keys and callees that one invocation inherits. They are stored in its row, and sent with each
- * attempt.
- */
+/** The limits of an inheritance, including that of its callees. It is stored in one row, and sent with each attempt. */
 const INHERITED_MAX = 10_000;
-/** The maximum depth to which a chain of failed calls is followed. */
-export const DEPTH_MAX = 100;
+const INHERITED_MIB_MAX = 8;
 
 export const NOTHING: Inheritance = { keys: { bases: [], steps: [] }, calls: [] };
 
-/** The point at which the restart begins. `before` is the index of the first command that it does not keep. */
-type Cut = {
-  readonly before: number;
-  /** The id of the new invocation, or "" for a callee that is created when its call is reissued. */
-  readonly newId: string;
-  readonly depth: number;
-  /** Counts the inherited keys and calls, including those of callees. */
-  readonly budget: { used: number };
-  /** If true, steps after the cut also get the idempotency keys that they would have had in the original invocation. */
-  readonly isSeamless?: boolean;
-  /** The edit to the input of the outermost invocation. With an edit, any nested call may have a different input. */
-  readonly edit: InputEdit | undefined;
-};
+/** `keptLater` has the commands after the cut that keep their results. */
+export type Inherited = { readonly inherited: Inheritance; readonly keptLater: ReadonlySet<Step> };
 
-/**
- * Computes the inheritance for a restart from the failed step. Only steps that failed without effect or were undone get a
- * new key. Throws UnsafeRestart.
- */
-export function* inheritanceOf(tables: Tables, diagnosis: Diagnosis, cut: Cut): Work<Inheritance> {
-  const { history, cause, work, takenBack, takesAll } = diagnosis;
-  const failed = new Set(cause.failed);
-  const isNew = (step: Step): boolean => takenBack.has(step) || (failed.has(step) && wasRefused(step));
-  const repeated = yield* filter(work.slice(cut.before), 1, (step) => hasEffect(step) && !isNew(step));
-  refuseSecondCommit(work, repeated, cut.before);
-  yield* refuseRemovedCallee(tables, history.row, repeated);
-  yield passOver(work);
-  const undo = undoWithin(work, cut.before);
-  if (undo !== undefined)
-    throw new UnsafeRestart(
-      `${nameOf(undo)} may have reversed a step, and the handler then issued other commands`,
-    );
-  const isOrdered = yield* orderedIn(diagnosis);
-  refuseAmbiguous(work.slice(cut.before), new Set(repeated), isOrdered, cut);
-  refuseMixedUp(cut, work, (step) => !isNew(step));
-  yield* refuseRenamed(tables, cut.edit, repeated, (step) => failed.has(step));
-  const calls = yield* callsOf(tables, repeated, isOrdered, function* (step, callee) {
-    const isOpen =
-      failed.has(step) ||
-      step.lostAt !== undefined ||
-      (step.command.type === MessageType.Call && step.doneAt === Infinity);
-    if (!isOpen || failureOf(callee) === undefined)
-      return { callee: callee.id, inherited: yield* sameWorkAs(tables, step, callee, cut) };
-    refuseRemovedRestart(tables, callee);
-    if (callee.journalLength === 0) return { inherited: yield* sameWorkAs(tables, step, callee, cut) };
-    const found = yield* diagnose(yield* readHistory(tables, callee), takesAll);
-    new StateCheck(tables, found.history).requireRepeatable(repeatedFrom(found, 0));
-    refuseSecondEmit(tables, found.history, repeatedFrom(found, 0));
-    refuseStaleEvent(found.work, found.takenBack);
-    return { inherited: yield* inheritanceOf(tables, found, below(cut)) };
-  });
+/** Computes the inheritance for a restart from the failed step. Throws UnsafeRestart. */
+export function* inheritanceOf(
+  tables: Tables,
+  decisions: Decisions,
+  state: StatePlan,
+  cut: Cut,
+): Work<Inherited> {
+  const { history, cause, edit } = decisions;
+  const { row, work } = history;
+  const recognition = yield* recognitionOf(decisions, cut.before, state.read?.index);
+  const { isOrdered } = recognition;
+  const fates = new Map(decisions.fates);
+  const calls: InheritedCall[] = [];
+  const keptLater = new Set<Step>();
+  for (const step of work.slice(cut.before)) {
+    yield step.callee === undefined ? 1 : 3 * ROW_COST;
+    const fate = reissuedFate(decisions, step, recognition);
+    if (fate === undefined) continue;
+    fates.set(step, fate);
+    const { command } = step;
+    if (fate === "keep") keptLater.add(step);
+    if (!("parameter" in command)) continue;
+    const call = yield* inheritedCall(tables, decisions, step, fate, cut);
+    if (call !== undefined)
+      calls.push({ ...fingerprintsOf(command, row), takesAnyInput: isOrdered(step), ...call });
+  }
+  askAboutUnreached(decisions);
+  const mixedUp = edit?.whyMixedUp(work, (step) => fates.get(step) !== "repeat");
+  if (mixedUp !== undefined) throw new UnsafeRestart(mixedUp);
   // A step may have started although its command had not reached the journal when the handler was stopped.
   const isSeamless = cause.kind === "stopped" && cut.before === work.length;
-  const keys = yield* keysOf(history, { ...cut, isSeamless }, isNew, repeated);
-  spend(cut, keys.steps.length + calls.length);
-  return {
-    keys,
-    calls: [...calls, ...(history.row.inherited?.calls ?? [])],
-    seedId: history.row.seedId,
-    ...(cut.newId !== "" ? { takesSignals: true } : {}),
-  };
-}
-
-/**
- * Computes the inheritance for a new callee that repeats an earlier callee whose work is still in effect. The same steps in
- * the same order get the same keys. With an edited input the callee may take a different path, so its steps are matched by
- * name.
- */
-function* sameWorkAs(tables: Tables, call: Step, row: Readonly<Invocation>, cut: Cut): Work<Inheritance> {
-  const { bases = [], steps = [] } = keptKeysOf(row) ?? {};
-  const inner = below(cut);
-  const history = yield* readHistory(tables, row);
-  const work = history.steps;
-  let keys: KeptKeys = { bases: basesUpTo([...bases, [row.id, ALL_STEPS]], ALL_STEPS), steps };
-  if (cut.edit !== undefined) {
-    const effects = work.filter(hasEffect);
-    refuseSecondRun(tables, cut.edit, call, history);
-    refuseMixedUp(cut, work, () => true);
-    yield* refuseRenamed(tables, cut.edit, effects, () => false);
-    // A step that has not run yet, or whose journal was deleted, has no recorded name. Its key can be derived only from its
-    // position.
-    const isSeamless = history.row.status !== "completed" || history.journal.length === 0;
-    keys = yield* keysOf(history, { ...inner, isSeamless }, () => false, effects);
-  }
-  const calls = yield* callsOf(
-    tables,
-    work,
-    () => true,
-    function* (step, callee) {
-      return { callee: callee.id, inherited: yield* sameWorkAs(tables, step, callee, inner) };
-    },
-  );
-  spend(cut, keys.steps.length + calls.length);
-  return { keys, calls, seedId: row.seedId };
-}
-
-/**
- * After an aborted restart, only the callees show which failed calls have succeeded since. Throws UnsafeRestart if one of them
- * has been removed, because issuing its call again could repeat its work with different keys.
- */
-function* refuseRemovedCallee(
-  tables: Tables,
-  row: Readonly<Invocation>,
-  repeated: readonly Step[],
-): Work<void> {
-  const earlier = tables.invocations.get(restartOf(row) ?? "");
-  if (earlier === undefined || !isAbortedRestart(earlier)) return;
-  const call = yield* find(
-    repeated,
-    ROW_COST,
-    (step) =>
-      step.command.type === MessageType.Call &&
-      step.callee !== undefined &&
-      !hasSucceeded(step) &&
-      tables.invocations.get(step.callee) === undefined,
-  );
-  if (call !== undefined)
+  const keys = yield* keysOf(history, { ...cut, isSeamless }, (step) => fates.get(step));
+  const written = yield* stateInheritanceOf(decisions, state, cut.before);
+  const kept = [...(yield* keptCommandsOf(decisions, cut.before, keptLater, recognition)), ...written.kept];
+  cut.budget.entries +=
+    Math.max(keys.steps.length, kept.length) + calls.length + (written.state?.writes?.length ?? 0);
+  const values = [...kept, ...calls.map(({ result }) => result ?? {}), ...(written.state?.earlier ?? [])];
+  for (const { value = "" } of values) cut.budget.bytes += value.length;
+  if (cut.budget.entries > INHERITED_MAX || cut.budget.bytes > INHERITED_MIB_MAX * 2 ** 20)
     throw new UnsafeRestart(
-      `an earlier restart may have completed ${nameOf(call)}, whose callee is no longer retained`,
+      `more than ${INHERITED_MAX} steps and calls, or ${INHERITED_MIB_MAX} MiB of results, follow the first command that runs again`,
     );
+  const inherited = {
+    keys,
+    calls: [...calls, ...(row.inherited?.calls ?? [])],
+    seedId: row.seedId,
+    ...(cut.newId !== "" && { takesSignals: true as const }),
+    ...(kept.length > 0 && { kept }),
+    ...(written.state && { state: written.state }),
+  };
+  return { inherited, keptLater };
 }
 
-/** Returns the cut for a callee that is created when its call is reissued. */
-function below({ depth, budget, edit }: Cut): Cut {
+/** An earlier restart may have inherited calls that it did not reach. Only their hashes remain, so they have no names. */
+function askAboutUnreached({ history: { row }, choices, isRedeployed }: Decisions): void {
+  const isAtRisk = ({ takesAnyInput, isKept, inherited }: InheritedCall): boolean =>
+    !takesAnyInput && (isKept === true || inheritsWork(inherited));
+  if (!isRedeployed || row.inherited?.calls.some(isAtRisk) !== true) return;
+  const reason =
+    "only their input identifies some calls of an earlier run, and it may change with the deployment";
+  choices.ask({ invocationId: row.id, commandIndex: 0, name: "earlier calls" }, "changed-input", reason, [
+    "keep",
+  ]);
+}
+
+/** Returns the fate of a command after the cut, where the restart must recognize it in order to keep its result or its key. */
+function reissuedFate(decisions: Decisions, step: Step, { confirm, isFixed }: Recognition): Fate | undefined {
+  const { fates, horizon, canKeep, edit, history } = decisions;
+  const { command, role } = step;
+  if (role === "clock") return isDone(step) && isFixed(step) ? "keep" : undefined;
+  const fate = fates.get(step);
+  if (fate === undefined || (choiceNameOf(step) === undefined && role === undefined)) return undefined;
+  // Without kept commands, the old key is the only protection for a step that is still in effect.
+  if (fate === "repeat") return !canKeep && step.outcome === "done" && !step.isUndoUnknown ? "retry" : fate;
+  // A race is decided again, so the failure of its loser must not stand.
+  if (step.lostAt !== undefined && role !== "at-most-once") return isVoidFailure(step) ? "repeat" : "retry";
+  if (role === "repeatable" && (isDone(step) || fate === "retry")) return isFixed(step) ? fate : "retry";
+  const isCall = "parameter" in command;
+  const isInEffect = isDone(step) || step.outcome === "unknown";
+  const renamed = isInEffect ? edit?.oldValueInNameOf(step) : undefined;
+  if (renamed !== undefined)
+    return cannotKeep(decisions, step, `its name or key contains ${renamed}, which the edit changes`);
+  const names = isCall ? [command.key, command.idempotencyKey] : [command.name];
+  if (role !== "ticket" && (isCall || isInEffect)) {
+    // A kept call starts no callee, so its idempotency key can change. Its key cannot, because later calls would miss its state.
+    const isKeptCall = isCall && fate === "keep";
+    if ((isKeptCall ? [command.key] : names).some((name) => name?.includes(history.row.id) === true)) {
+      const reason = `${nameOf(step)} may have taken effect, and its name or key contains the invocation's ID, which changes`;
+      if (
+        askAbout(decisions, step, "cannot-keep", reason, isKeptCall ? ["keep", "rerun"] : ["rerun"]) ===
+        "rerun"
+      )
+        return "repeat";
+    }
+    if (!confirm(step)) return "repeat";
+  }
+  const hasOldValue =
+    fate === "keep" && role === undefined && isDone(step) && edit?.isPassedOnBy(step) === true;
+  if (hasOldValue && !keepsOldValue(decisions, step)) return "repeat";
+  // Without a failed step, the journal does not show where the error handling began.
+  const mayHandleError = decisions.cause.kind === "threw" && !decisions.choices.takesAll && isAction(step);
+  if (fate === "keep" && mayHandleError && isDone(step) && step.issuedAt > horizon) {
+    const reason = `${nameOf(step)} may have followed the handler's own error`;
+    if (askAbout(decisions, step, "after-failure", reason) === "rerun") return "repeat";
+  }
+  if (fate === "retry" || isCall || canKeep) return fate;
+  if (step.failure?.isTicketUsed !== true)
+    cannotKeep(decisions, step, "the handler's SDK cannot keep its result");
+  return "retry";
+}
+
+function fingerprintsOf(
+  command: CallCommand | OneWayCallCommand,
+  caller: History["row"],
+): Pick<InheritedCall, "target" | "input" | "neutral"> {
+  const neutral = neutralFingerprintOf(command, caller);
+  return { ...fingerprintOf(command), ...(neutral && { neutral }) };
+}
+
+function cannotKeep(asking: Asking, step: Step, why: string): "repeat" {
+  askAbout(asking, step, "cannot-keep", `${nameOf(step)} may have taken effect, and ${why}`, ["rerun"]);
+  return "repeat";
+}
+
+function keepsOldValue(asking: Asking, step: Step): boolean {
+  return (
+    askAbout(asking, step, "old-value", `${nameOf(step)} contains a value that the edit changes`) === "keep"
+  );
+}
+
+/** Returns undefined if the call's own key identifies its callee. */
+function* inheritedCall(
+  tables: Tables,
+  decisions: Decisions,
+  step: Step,
+  fate: Fate,
+  cut: Cut,
+): Work<Omit<InheritedCall, "target" | "input" | "takesAnyInput"> | undefined> {
+  const { history, choices, edit, depth } = decisions;
+  const { command, callee: id } = step;
+  if (id === undefined) return undefined;
+  if (fate === "keep")
+    return { callee: id, isKept: true, inherited: NOTHING, ...keptCallResultOf(history, step) };
+  const row = tables.invocations.get(id);
+  const callee = row && newestOf(tables, row);
+  if (fate === "retry" && callee !== undefined && failureOf(callee) === undefined) {
+    const isKept = edit?.isPassedOnBy(step) !== true || keepsOldValue(decisions, step);
+    return { ...(isKept && { callee: callee.id, isKept }), inherited: NOTHING };
+  }
+  if (
+    fate === "retry" &&
+    callee !== undefined &&
+    isNamed(callee) &&
+    callee.attempt > 0 &&
+    edit?.oldValueInNameOf(step) === undefined
+  )
+    throw new UnsafeRestart(
+      `${nameOf(step)} would receive the old failure of ${callee.id}, to which its key refers. Restart that invocation first`,
+    );
+  if (row === undefined ? "idempotencyKey" in command && command.idempotencyKey !== undefined : isNamed(row))
+    return undefined;
+  // This entry only keeps the call from matching the entry of a later call.
+  if (fate === "repeat" || (callee?.attempt === 0 && callee.inherited === undefined))
+    return { inherited: NOTHING };
+  if (callee === undefined || callee.journalLength === 0) {
+    cannotKeep(decisions, step, "its journal is no longer retained");
+    const keys = callee?.inherited?.keys ?? NOTHING.keys;
+    return {
+      inherited: {
+        keys: { ...keys, bases: [...keys.bases, [callee?.id ?? id, ALL_STEPS]] },
+        calls: [],
+        seedId: callee?.seedId ?? id,
+      },
+    };
+  }
+  refuseRemovedRestart(tables, callee);
   if (depth >= DEPTH_MAX) throw new UnsafeRestart(`its calls are nested more than ${DEPTH_MAX} levels deep`);
-  return { before: 1, newId: "", depth: depth + 1, budget, edit };
+  const options = { choices, edit, depth: depth + 1 };
+  const inner = yield* decide(tables, yield* readHistory(tables, callee), options);
+  // A new callee has new awakeable IDs, and an empty queue of signals.
+  const hasAwakeable = inner.history.work.some(
+    (each) =>
+      inner.fates.get(each) !== "repeat" && each.command.positions?.some(([key]) => key === "awakeable"),
+  );
+  if (hasAwakeable || inner.history.signals.length > staleSignals(inner).length)
+    cannotKeep(
+      decisions,
+      step,
+      "it would lose its signals and awakeable IDs, unless you restart its callee first",
+    );
+  const state = yield* planState(tables, inner, true);
+  const { inherited } = yield* inheritanceOf(tables, inner, state, calleeCut(cut));
+  const renamed = edit?.oldValueInNameOf(step);
+  if (renamed !== undefined && (inheritsWork(inherited) || inherited.keys.steps.length > 0))
+    cannotKeep(decisions, step, `its key contains ${renamed}, which the edit changes`);
+  return { inherited };
 }
 
-function spend({ budget }: Cut, count: number): void {
-  budget.used += count;
-  if (budget.used > INHERITED_MAX)
-    throw new UnsafeRestart(`more than ${INHERITED_MAX} steps and calls would be executed again`);
+function calleeCut({ budget }: Cut): Cut {
+  return { before: 1, newId: "", budget };
 }
 
 /**
@@ -199,139 +260,49 @@ export function* unknownOutcomesOf(
   tables: Tables,
   history: History,
   cut: Cut,
+  options: PlanOptions,
 ): Work<Inheritance | undefined> {
-  const { work, undone } = withoutUndo(history.steps);
-  const isOpen = (step: Step): boolean =>
-    hasEffect(step) && !hasSucceeded(step) && !wasRefused(step) && !undone.has(step);
-  const unknown = (yield* filter(work.slice(cut.before), 1, isOpen)).slice(0, INHERITED_MAX);
-  const once = yield* countNames(work);
-  const isOrdered = (step: Step): boolean => once.get(nameOf(step)) === 1;
-  if (cut.edit !== undefined) {
-    const isUnknown = new Set(unknown);
-    const unknownCalls = unknown.filter(({ command }) => "parameter" in command);
-    refuseAmbiguous(unknownCalls, isUnknown, isOrdered, cut);
-    refuseMixedUp(cut, work, (step) => step.index < cut.before || isUnknown.has(step));
-    yield* refuseRenamed(tables, cut.edit, unknown, () => true);
-  }
-  const found = yield* callsOf(tables, unknown, isOrdered, function* (_, callee) {
-    if (cut.depth >= DEPTH_MAX || callee.result?.kind === "value") return undefined;
-    const called = yield* readHistory(tables, callee);
-    const inherited = yield* unknownOutcomesOf(tables, called, below(cut));
-    if (called.row.status !== "completed") return { callee: callee.id, inherited: inherited ?? NOTHING };
-    return inherited === undefined ? undefined : { inherited };
-  });
-  const calls = found.filter((call) => call.inherited.seedId === undefined);
-  const keys = yield* keysOf(history, cut, (step) => undone.has(step), unknown);
-  return keys.bases.length + keys.steps.length + calls.length === 0 ? undefined : { keys, calls };
-}
-
-/** Returns the keys that the restart keeps. `repeated` lists the steps after the cut that run again with their old keys. */
-function* keysOf(
-  history: History,
-  cut: Cut,
-  isNew: (step: Step) => boolean,
-  repeated: readonly Step[],
-): Work<KeptKeys> {
-  const { row, steps, counts } = history;
-  const old = keptKeysOf(row) ?? { bases: [], steps: [] };
-  const kept = steps.slice(0, cut.before);
-  const last = kept.findLast(({ command }) => completionIdsOf(command).length > 0);
-  const lastId = last === undefined ? 0 : (completionIdsOf(last.command).at(-1) ?? 0);
-  const bases = basesUpTo([...old.bases, [row.id, ALL_STEPS]], cut.isSeamless === true ? ALL_STEPS : lastId);
-  const usual = new StepKeys(cut.newId, { bases, steps: [] });
-  const named: Array<KeptKeys["steps"][number]> = [];
-  for (const step of [...kept, ...repeated]) {
-    yield 1;
-    const { command, occurrence, index } = step;
-    if (command.type !== MessageType.Run) continue;
-    const { name = "", completionId } = command;
-    const key = isNew(step) ? stepKey(cut.newId, completionId) : step.key;
-    if (index >= cut.before || key !== usual.next(name, completionId)) named.push([name, occurrence, key]);
-  }
-  const notReached = old.steps.filter(([name, occurrence]) => occurrence >= (counts.get(name) ?? 0));
-  return { bases, steps: [...named, ...notReached] };
-}
-
-function basesUpTo(bases: KeptKeys["bases"], lastId: number): KeptKeys["bases"] {
-  if (lastId === 0) return [];
-  const needed = bases.slice(0, bases.findIndex(([, last]) => last >= lastId) + 1);
-  return needed.map(([base, last]) => [base, Math.min(last, lastId)]);
-}
-
-/**
- * Returns the calls that the restart inherits. Workflows and calls with an idempotency key are omitted, because their keys
- * already resolve to the same invocation. A callee that has been deleted is repeated with its original step keys.
- */
-function* callsOf(
-  tables: Tables,
-  steps: readonly Step[],
-  isOrdered: (step: Step) => boolean,
-  decide: (
-    step: Step,
-    callee: Readonly<Invocation>,
-  ) => Work<Pick<InheritedCall, "callee" | "inherited"> | undefined>,
-): Work<readonly InheritedCall[]> {
+  const { edit, depth } = options;
+  const isUnknown = (step: Step): boolean =>
+    hasEffect(step) && !isDone(step) && (step.outcome ?? "unknown") === "unknown";
+  const unknown = new Set(
+    (yield* filter(history.work.slice(cut.before), 1, isUnknown)).slice(0, INHERITED_MAX),
+  );
+  const mixedUp = edit?.whyMixedUp(history.work, (step) => step.index < cut.before || unknown.has(step));
+  if (mixedUp !== undefined) throw new UnsafeRestart(mixedUp);
+  const namesakes = Map.groupBy(unknown.size === 0 ? [] : history.work, nameOf);
   const calls: InheritedCall[] = [];
-  for (const step of steps) {
-    const { command, callee } = step;
-    if (!("parameter" in command) || callee === undefined || command.idempotencyKey !== undefined) continue;
+  for (const step of unknown) {
     yield 3 * ROW_COST;
-    const row = tables.invocations.get(callee);
-    if (row?.target.kind === "run") continue;
-    const gone: Inheritance = {
-      keys: { bases: [[callee, ALL_STEPS]], steps: [] },
-      calls: [],
-      seedId: callee,
-    };
-    const decided = row === undefined ? { inherited: gone } : yield* decide(step, newestOf(tables, row));
-    if (decided !== undefined)
-      calls.push({ ...fingerprintOf(command), takesAnyInput: isOrdered(step), ...decided });
+    const { command } = step;
+    if (step.role === "at-most-once") askAboutAtMostOnce({ ...options, history }, step, ["rerun"]);
+    const row = tables.invocations.get(step.callee ?? "");
+    const callee =
+      row === undefined || isNamed(row) || depth >= DEPTH_MAX ? undefined : newestOf(tables, row);
+    const called =
+      callee === undefined || callee.result?.kind === "value"
+        ? undefined
+        : yield* readHistory(tables, callee);
+    const inner = { ...options, depth: depth + 1 };
+    const inherited = called && (yield* unknownOutcomesOf(tables, called, calleeCut(cut), inner));
+    const isInFlight = called !== undefined && called.row.status !== "completed";
+    if (step.role === undefined && inherited === undefined && !isInFlight) continue;
+    const takesAnyInput = namesakes.get(nameOf(step))?.length === 1;
+    if (
+      edit !== undefined &&
+      (edit.oldValueInNameOf(step) !== undefined || (step.role === undefined && !takesAnyInput))
+    )
+      cannotKeep({ ...options, history }, step, "it cannot be recognized after the edit");
+    else if ("parameter" in command)
+      calls.push({
+        ...fingerprintsOf(command, history.row),
+        takesAnyInput,
+        ...(isInFlight && { callee: called.row.id }),
+        inherited: inherited ?? NOTHING,
+      });
   }
-  return calls;
-}
-
-/**
- * Returns a predicate that is true if a command can be identified by its order. Steps with the same name, and calls to the
- * same handler, are distinguished by order. The order can change if the handler takes a different path after a failure, or
- * if the commands depend on results that arrive in a different order.
- */
-function* orderedIn({ cause, work }: Diagnosis): Work<(step: Step) => boolean> {
-  const raced = new Set<string>();
-  let [round, busyUntil, busyBefore] = [0, 0, 0];
-  const effects = work.filter(hasEffect);
-  for (const step of effects) {
-    yield 1;
-    if (step.issuedAt > round) [round, busyBefore] = [step.issuedAt, busyUntil];
-    if (busyBefore > step.issuedAt) raced.add(nameOf(step));
-    busyUntil = Math.max(busyUntil, step.doneAt);
-  }
-  const namesakes = yield* countNames(effects);
-  return (step) =>
-    namesakes.get(nameOf(step)) === 1 || (step.issuedAt < cause.since && !raced.has(nameOf(step)));
-}
-
-/**
- * Rejects the restart if one step could get another step's idempotency key. Also rejects it if a call cannot be matched by
- * its input, because that input may contain the current time or an edited value.
- */
-function refuseAmbiguous(
-  tail: readonly Step[],
-  repeated: ReadonlySet<Step>,
-  isOrdered: (step: Step) => boolean,
-  { edit }: Cut,
-): void {
-  const clockAt = edit === undefined ? (tail.find(readsClock)?.index ?? Infinity) : 0;
-  const ambiguous = tail.find((step) => {
-    if (!repeated.has(step) || isOrdered(step) || wasRefused(step)) return false;
-    return step.command.type === MessageType.Run || ("parameter" in step.command && step.index > clockAt);
-  });
-  if (ambiguous !== undefined)
-    throw new UnsafeRestart(
-      `${nameOf(ambiguous)} would run again and cannot be distinguished from others with the same name`,
-    );
-}
-
-function refuseMixedUp({ edit }: Cut, steps: readonly Step[], isTakenOver: (step: Step) => boolean): void {
-  const reason = edit?.whyMixedUp(steps, isTakenOver);
-  if (reason !== undefined) throw new UnsafeRestart(reason);
+  const keys = yield* keysOf(history, cut, (step) =>
+    unknown.has(step) ? "retry" : step.outcome === "undone" ? "repeat" : undefined,
+  );
+  return keys.bases.length + keys.steps.length + calls.length === 0 ? undefined : { keys, calls };
 }

@@ -15,7 +15,6 @@ import {
   isJsonObject,
   isSameJson,
   MessageType,
-  parseExactJson,
   shortText,
   type InputChange,
   type InputCommand,
@@ -25,8 +24,10 @@ import { checkEncoded } from "../../bodies/input-check.ts";
 import { encodedValueOf } from "../../bodies/json-inspection.ts";
 import { invalid } from "../../http/json-request.ts";
 import type { ActionRequest } from "../actions/action-request.ts";
+import { editContinuedBatch } from "../batch-edit.ts";
+import { merged, parsed } from "../json-edit.ts";
 import { acceptsLargeNumbers, checkLargeNumbers } from "../large-numbers.ts";
-import { hasEffect, nameOf, type Step } from "./history.ts";
+import { hasEffect, nameOf, type Step } from "./step.ts";
 
 const CHANGES_SHOWN = 20;
 const VALUE_LENGTH_MAX = 100;
@@ -57,6 +58,7 @@ export class InputEdit {
    * because the edit may enable or disable an item.
    */
   #shifted: string | undefined;
+  readonly #movesEvents: boolean;
 
   /**
    * Returns undefined if the request has no edit, or if the edit changes nothing. Throws if the handler's schema is certain
@@ -67,14 +69,16 @@ export class InputEdit {
     row: Readonly<Invocation>,
     { input, patch }: ActionRequest,
     deployment: string | undefined,
+    requested = row,
   ): InputEdit | undefined {
     const [entry] = input === undefined && patch === undefined ? [] : tables.journal(row, 1);
     if (entry === undefined) return undefined;
     const old = decodeMessage(MessageType.Input, entry.body) as InputCommand;
-    const before = parsed(old.value);
-    if (input === undefined && !isJsonObject(before))
+    const batch = editContinuedBatch(tables, old, { input, patch }, requested);
+    const before = batch?.before ?? parsed(old.value);
+    if (batch === undefined && input === undefined && !isJsonObject(before))
       throw new HoldfastError("input-not-patchable", { invocationId: row.id });
-    const after = input === undefined ? merged(before, patch) : input;
+    const after = batch?.after ?? (input === undefined ? merged(before, patch) : input);
     if (isDeepStrictEqual(before, after)) return undefined;
     const { json: value, oversized } = encodedValueOf(after);
     const { service, handler } = row.target;
@@ -88,11 +92,17 @@ export class InputEdit {
     // The replacement for an encrypted input may also be encrypted, in which case only the handler can validate it.
     if (!(Array.isArray(before) && Array.isArray(after)))
       checkEncoded(value, { what: { service, handler }, certain });
-    return new InputEdit(encodeMessage({ ...old, value }), before, after);
+    return new InputEdit(
+      encodeMessage(batch?.command ?? { ...old, value }),
+      before,
+      after,
+      batch?.movesEvents,
+    );
   }
 
-  private constructor(command: Uint8Array, before: unknown, after: unknown) {
+  private constructor(command: Uint8Array, before: unknown, after: unknown, movesEvents = false) {
     this.command = command;
+    this.#movesEvents = movesEvents;
     this.#compare([], before, after);
   }
 
@@ -184,6 +194,9 @@ export class InputEdit {
    * `isTakenOver` returns true if the restart keeps a step's result or key.
    */
   whyMixedUp(steps: readonly Step[], isTakenOver: (step: Step) => boolean): string | undefined {
+    const moved = this.#movesEvents ? steps.filter(hasEffect).find(isTakenOver) : undefined;
+    if (moved !== undefined)
+      return `removing an event moves the later events of the batch, so one of them could get the result or key of ${nameOf(moved)}. Change the event's payload instead`;
     if (this.#shifted === undefined) return undefined;
     const namesakes = Map.groupBy(steps.filter(hasEffect), nameOf);
     const [name] = [...namesakes].find(([, same]) => same.length > 1 && same.some(isTakenOver)) ?? [];
@@ -232,7 +245,7 @@ function movedIn(before: readonly unknown[], after: readonly unknown[]): Readonl
 }
 
 /** Yields the strings and numbers at any depth, as they would appear in a name. A handler may write 2.50 as 2.5. */
-function* scalarsIn(whole: unknown): Generator<string> {
+export function* scalarsIn(whole: unknown): Generator<string> {
   for (const { value } of valuesIn({ field: undefined, value: whole })) {
     if (typeof value === "string") yield value;
     else if (typeof value === "number") yield String(value);
@@ -242,26 +255,6 @@ function* scalarsIn(whole: unknown): Generator<string> {
 
 function wordsOf(text: string): readonly string[] {
   return text.toLowerCase().match(/[\p{L}\p{N}]+/gu) ?? [];
-}
-
-/** Applies a JSON Merge Patch (RFC 7396). Objects are merged, null removes a field, and any other value replaces the old one. */
-function merged(target: unknown, patch: unknown): unknown {
-  if (!isJsonObject(patch)) return patch;
-  const fields = new Map(Object.entries(isJsonObject(target) ? target : {}));
-  for (const [name, value] of Object.entries(patch)) {
-    if (value === null) fields.delete(name);
-    else fields.set(name, merged(fields.get(name), value));
-  }
-  return Object.fromEntries(fields);
-}
-
-/** Returns undefined if the bytes are not JSON. */
-function parsed(bytes: Uint8Array): unknown {
-  try {
-    return parseExactJson(new TextDecoder().decode(bytes));
-  } catch {
-    return undefined;
-  }
 }
 
 function* valuesIn(whole: Value): Generator<Value> {

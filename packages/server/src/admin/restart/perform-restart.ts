@@ -1,5 +1,5 @@
 /** Performs an operator's restart: in one tick if it is small, and otherwise in slices. */
-import { isBeingStopped, type DocumentChange, type Outcome, type Tables, type Work } from "@holdfast/engine";
+import { isBeingStopped, type DocumentChange, type Outcome, type Tables } from "@holdfast/engine";
 import { HoldfastError, type InvocationActionResponse } from "@holdfast/protocol";
 
 import { listed } from "../../base/shown-length.ts";
@@ -7,9 +7,10 @@ import type { EngineAccess } from "../../engine/engine-access.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
 import type { ActionRequest } from "../actions/action-request.ts";
 import { withoutAudit } from "../audit/audited-engine.ts";
+import { Choices, choicesForCallees } from "./choices.ts";
 import { newestOf } from "./history.ts";
-import { keptDecisionWarning } from "./kept-decision.ts";
 import { planOf } from "./plan-view.ts";
+import { keptDecisionWarning } from "./plan-warnings.ts";
 import { withPreconditions } from "./preconditions.ts";
 import { prepareRestart } from "./prepare-restart.ts";
 import { RESTART_CALLEE, restartCallees, withRemoteCallees, type CalleeRestart } from "./remote-callees.ts";
@@ -47,7 +48,14 @@ export async function performRestart(
   if ("outcome" in started) return started;
   const { newInvocationId, reason, mayHaveSlices } = started;
   const skipped = mayHaveSlices ? await awaitSlices(engine, newInvocationId) : 0;
-  return { id, action: "restart", outcome: "done", newInvocationId, ...reasonOf(reason, skipped) };
+  return {
+    id,
+    action: "restart",
+    outcome: "done",
+    newInvocationId,
+    ...reasonOf(reason, skipped),
+    ...(skipped > 0 && { skippedCallees: skipped }),
+  };
 }
 
 /** The result of `startRestart`. It omits the plan, so the decoded journal is freed before the slices run. */
@@ -69,15 +77,19 @@ async function startRestart(
     const preparing = withRemoteCallees(engine, (planner) => prepareRestart(planner, id, request));
     const tree = preparing instanceof Promise ? await preparing : preparing;
     if ("outcome" in tree) return tree;
-    const { remote = [] } = tree;
+    const { remote = [], choices } = tree;
+    // The outermost caller checks the whole tree, so that a rejection changes nothing.
+    if (options.callers === undefined && !hasRestartedCallees) {
+      if (remote.length > 0)
+        await restartCallees(engine, remote, forCallees(id, request, true), choices.unused);
+      refuseUnused(id, choices.unused);
+    }
     if (remote.length > 0 && !hasRestartedCallees) {
-      // The outermost caller checks the whole tree, so that a rejection changes nothing.
-      if (options.callers === undefined) await restartCallees(engine, remote, forCallees(id, request, true));
       await restartCallees(engine, remote, forCallees(id, request, false, options.callers));
       hasRestartedCallees = true;
       continue;
     }
-    const restarts = withPreconditions(engine.tables, tree, request.fromCommand === "all-failed");
+    const restarts = withPreconditions(engine.tables, tree, choices);
     if (restarts === undefined) continue;
     const started = { newInvocationId: tree.root.record.newId, reason: explanationOf(tree.root) };
     // A plan that was paused can be stale in any part, so it needs a record that is applied entirely or not at all.
@@ -105,24 +117,25 @@ async function startRestart(
 
 function forCallees(
   id: string,
-  { fromCommand }: ActionRequest,
+  request: ActionRequest,
   isCheck: boolean,
   callers: readonly string[] = [],
 ): Omit<CalleeRestart, "id"> {
   return {
-    fromCommand: fromCommand === "all-failed" ? fromCommand : "failed",
+    fromCommand: request.fromCommand === "all-failed" ? "all-failed" : "failed",
+    choices: choicesForCallees(request),
     callers: [...callers, id],
     isCheck,
   };
 }
 
 export function serveCalleeRestarts(engine: EngineAccess): void {
-  engine.partitions?.serve(RESTART_CALLEE, async ({ id, fromCommand, callers, isCheck }) => {
-    const request = { action: "restart", fromCommand } as const;
+  engine.partitions?.serve(RESTART_CALLEE, async ({ id, fromCommand, choices, callers, isCheck }) => {
+    const request = { action: "restart", fromCommand, ...choices } as const;
     await whenStopsHaveSpread(engine, id);
-    await (isCheck
-      ? previewRestart(engine, id, request, callers)
-      : performRestart(engine, id, request, { callers }));
+    if (isCheck) return [...(await checkRestart(engine, id, request, callers)).unused].map(String);
+    await performRestart(engine, id, request, { callers });
+    return undefined;
   });
 }
 
@@ -169,36 +182,54 @@ export async function previewRestart(
   engine: EngineAccess,
   id: string,
   request: ActionRequest,
-  callers?: readonly string[],
 ): Promise<InvocationActionResponse> {
-  let remote: readonly string[] = [];
-  const expected = await withRemoteCallees(engine, function* (planner): Work<InvocationActionResponse> {
-    remote = [];
+  const { response, unused } = await checkRestart(engine, id, request);
+  if (response.newInvocationId === undefined) refuseUnused(id, unused);
+  return response;
+}
+
+/** Like `previewRestart`, but returns the names in `keep` and `rerun` that match nothing instead of rejecting them. */
+export async function checkRestart(
+  engine: EngineAccess,
+  id: string,
+  request: ActionRequest,
+  callers?: readonly string[],
+): Promise<{ readonly response: InvocationActionResponse; readonly unused: ReadonlySet<string | number> }> {
+  const { response, remote, unused } = await withRemoteCallees(engine, function* (planner) {
     const tree = yield* prepareRestart(planner, id, request);
-    if ("outcome" in tree) return tree;
-    remote = tree.remote ?? [];
-    const response = {
+    if ("outcome" in tree) return { response: tree, remote: [], unused: new Choices(request, false).unused };
+    const { root, changes, remote = [], choices } = tree;
+    const plan =
+      request.dryRun === true ? { ...(yield* planOf(root)), ...(changes && { changes }) } : undefined;
+    const outcome =
+      plan === undefined
+        ? ({ outcome: "done" } as const)
+        : ({ outcome: "unchanged", dryRun: true, plan } as const);
+    const response: InvocationActionResponse = {
       id,
       action: "restart",
-      outcome: "done",
-      ...reasonOf(explanationOf(tree.root)),
-    } as const;
-    if (request.dryRun !== true) return response;
-    const { root, changes } = tree;
-    const plan = yield* planOf(root.history, root.record);
-    return {
-      ...response,
-      outcome: "unchanged",
-      dryRun: true,
-      plan: changes === undefined ? plan : { ...plan, changes },
+      ...outcome,
+      ...reasonOf(explanationOf(root)),
     };
+    return { response, remote, unused: choices.unused };
   });
-  await restartCallees(engine, remote, forCallees(id, request, true, callers));
-  return expected;
+  await restartCallees(engine, remote, forCallees(id, request, true, callers), unused);
+  return { response, unused };
+}
+
+/** A misspelled name must not leave its step to `others`. */
+function refuseUnused(invocationId: string, [name]: ReadonlySet<string | number>): void {
+  if (name === undefined) return;
+  const message = `A choice names ${listed(JSON.stringify(name))}, but the restart of "${invocationId}" has no such step or question`;
+  const hint =
+    "Nothing was changed. Use --dry-run to list the steps and questions. To repeat a successful step, use --repeat-step.";
+  throw new HoldfastError("restart-point-invalid", { invocationId }, { message, hint });
 }
 
 function explanationOf(restart: Restart): string | undefined {
-  const parts = [restart.reason, keptDecisionWarning(restart)].filter((part) => part !== undefined);
+  const parts = [restart.reason, keptDecisionWarning(restart.history, restart.record)].filter(
+    (part) => part !== undefined,
+  );
   return parts.length === 0 ? undefined : parts.map((part) => listed(part)).join(". ");
 }
 

@@ -1,18 +1,19 @@
 /** Describes what a restart would keep, and what it would run again. */
 import type { RestartRecord, Work } from "@holdfast/engine";
 import {
+  keyNameOf,
   MessageType,
   StepKeys,
   type JournalEntryInfo,
   type RestartPlan,
   type RestartStep,
-  type RestartStepCount,
 } from "@holdfast/protocol";
 
 import { JournalView } from "../invocations/journal-view.ts";
 import type { History } from "./history.ts";
 import { BYTES_PER_COST, filter } from "./pausing.ts";
-import { undoneBy, withoutUndo } from "./taken-back.ts";
+import type { Restart } from "./restart-records.ts";
+import { choiceNameOf } from "./step.ts";
 
 const SHOWN_MAX = 100;
 
@@ -34,7 +35,7 @@ const SHOWN: ReadonlySet<string> = new Set([
   "WriteStream",
 ]);
 
-export function* planOf(history: History, record: RestartRecord): Work<RestartPlan> {
+export function* planOf({ history, record, keptLater }: Restart): Work<RestartPlan> {
   const { fromCommand, carryOver } = record;
   const dropped = new Set(carryOver?.dropped);
   const view = new JournalView(history.row);
@@ -44,7 +45,6 @@ export function* planOf(history: History, record: RestartRecord): Work<RestartPl
     yield 5 + entry.body.length / BYTES_PER_COST;
   }
   const sameKeys = yield* withSameKeys(history, record);
-  const undos = undoOutcomesOf(history);
   const kept: RestartStep[] = [];
   const again: RestartStep[] = [];
   let commandIndex = -1;
@@ -52,15 +52,21 @@ export function* planOf(history: History, record: RestartRecord): Work<RestartPl
     const { kind, type } = entry;
     if (kind !== "command") continue;
     commandIndex += 1;
-    if (!SHOWN.has(type)) continue;
-    yield 5;
     // The undo steps of the old invocation are not part of the work.
-    if (commandIndex > fromCommand && type === "Run" && undoneBy(entry.name) !== undefined) continue;
-    // A command that is kept without its result is executed or awaited again.
-    const isKept =
+    const recorded = (commandIndex > fromCommand ? history.work : history.steps)[commandIndex];
+    if (recorded === undefined || !SHOWN.has(type)) continue;
+    yield 5;
+    // A command that is copied without its result is executed or awaited again.
+    const isCopied =
       commandIndex <= fromCommand && entry.completed !== false && !dropped.has(entry.completedBy ?? -1);
-    const undo = undos.get(commandIndex);
-    const step = { ...stepOf(journal, { ...entry, commandIndex }), ...(undo === undefined ? {} : { undo }) };
+    const isKept = isCopied || keptLater?.has(recorded) === true;
+    const undo = recorded.outcome === "undone" ? "succeeded" : recorded.undoFailed ? "failed" : undefined;
+    const choiceName = choiceNameOf(recorded);
+    const step: RestartStep = {
+      ...stepOf(journal, { ...entry, commandIndex }),
+      ...(undo && { undo }),
+      ...(choiceName !== undefined && { choiceName }),
+    };
     if (isKept) kept.push(step);
     else again.push(sameKeys.has(commandIndex) ? { ...step, sameKey: true } : step);
   }
@@ -84,41 +90,9 @@ function* withSameKeys({ steps }: History, { newId, carryOver }: RestartRecord):
     steps,
     1,
     ({ command, key }) =>
-      command.type === MessageType.Run && keys.next(command.name ?? "", command.completionId) === key,
+      command.type === MessageType.Run && keys.next(keyNameOf(command), command.completionId) === key,
   );
   return new Set(same.map(({ index }) => index));
-}
-
-/** Returns the outcome of each step's undo, by the index of the step. */
-function undoOutcomesOf(history: History): ReadonlyMap<number, RestartStep["undo"]> {
-  const { undone, undoFailed } = withoutUndo(history.steps);
-  return new Map(
-    [...undone, ...undoFailed].map((step) => [step.index, undone.has(step) ? "succeeded" : "failed"]),
-  );
-}
-
-/** Aggregates the plans of many restarts by step name. */
-export class StepTally {
-  readonly #steps = new Map<string, { -readonly [Name in keyof RestartStepCount]: RestartStepCount[Name] }>();
-
-  get steps(): readonly RestartStepCount[] {
-    return [...this.#steps.values()];
-  }
-
-  add(plan: RestartPlan): void {
-    const all = (["kept", "again"] as const).flatMap((fate) => plan[fate].map((step) => ({ ...step, fate })));
-    for (const { type, name: own, detail, fate, sameKey } of all.toSorted(
-      (a, b) => a.commandIndex - b.commandIndex,
-    )) {
-      // Use the detail as the name only for calls. The detail of a wait contains its time, which differs between
-      // invocations.
-      const name = own ?? (type === "Call" || type === "OneWayCall" ? detail : undefined) ?? type;
-      const counted = this.#steps.get(name) ?? { name, kept: 0, again: 0, sameKey: 0 };
-      if (this.#steps.size < SHOWN_MAX) this.#steps.set(name, counted);
-      counted[fate] += 1;
-      if (sameKey === true) counted.sameKey += 1;
-    }
-  }
 }
 
 function stepOf(

@@ -1,6 +1,8 @@
 /** Detects plans that became stale while the planning was paused, and prepares the others for the log. */
 import { objectKeyOf, restartOf, type PlannedRestart, type Tables } from "@holdfast/engine";
 
+import { choicesForCallees, type Choices } from "./choices.ts";
+import { changedNow } from "./recorded-state.ts";
 import type { Restart } from "./restart-records.ts";
 import type { RestartTree } from "./restart-tree.ts";
 
@@ -11,14 +13,23 @@ import type { RestartTree } from "./restart-tree.ts";
 export function withPreconditions(
   tables: Tables,
   { root, callees, isLarge }: RestartTree,
-  takesAll: boolean,
+  { takesAll, given }: Pick<Choices, "takesAll" | "given">,
 ): readonly PlannedRestart[] | undefined {
   const planned: PlannedRestart[] = [];
   for (const restart of [...callees, root]) {
     const expected = preconditionsOf(tables, restart);
     if (expected === undefined) return undefined;
     const { record, calls, signals } = restart;
-    const sliced = isLarge ? { sliced: { calls: calls.map(({ index }) => index), takesAll, signals } } : {};
+    const sliced = isLarge
+      ? {
+          sliced: {
+            calls: calls.map(({ index }) => index),
+            takesAll,
+            choices: choicesForCallees(given),
+            signals,
+          },
+        }
+      : {};
     planned.push({ record, expected, ...sliced });
   }
   return planned;
@@ -26,16 +37,24 @@ export function withPreconditions(
 
 function preconditionsOf(
   tables: Tables,
-  { row: { id, createdAt, target }, previous, state, needsLock }: Restart,
+  { row: { id, createdAt, target }, history, previous, state, needsLock }: Restart,
 ): PlannedRestart["expected"] | undefined {
   const row = tables.invocations.get(id);
   if (row?.createdAt !== createdAt || row.journalLength === 0) return undefined;
+  const outcomesVersion = history.row.extras?.outcomesVersion;
+  if (row.extras?.outcomesVersion !== outcomesVersion) return undefined;
   const restart = restartOf(row) ?? "";
   if (previous !== undefined && previous !== restart) return undefined;
   const object = target.kind === "plain" ? undefined : tables.objects.get(objectKeyOf(target));
   if (needsLock && object?.holder !== undefined) return undefined;
-  if (state === undefined) return { createdAt, restart, needsLock };
-  return state.isValidFor(object)
-    ? { createdAt, restart, needsLock, stateVersion: object?.stateVersion ?? 0 }
-    : undefined;
+  const expected = {
+    createdAt,
+    restart,
+    needsLock,
+    ...(outcomesVersion !== undefined && { outcomesVersion }),
+  };
+  // A restart that waits for its lock validates its state when it gets the lock.
+  if (state === undefined || state.expected.size === 0 || object?.holder !== undefined) return expected;
+  const isValid = changedNow(tables, history, state.expected).every((name) => state.changed.has(name));
+  return isValid ? { ...expected, stateVersion: object?.stateVersion ?? 0 } : undefined;
 }

@@ -1,22 +1,39 @@
 /** Builds the records of a restart from an operator's request. */
 
-import type { Invocation, Work } from "@holdfast/engine";
-import { HoldfastError, type InputChange, type InvocationActionResponse } from "@holdfast/protocol";
+import { restartOf, type Invocation, type Work } from "@holdfast/engine";
+import {
+  HoldfastError,
+  MessageType,
+  type InputChange,
+  type InvocationActionResponse,
+} from "@holdfast/protocol";
 
 import { listed } from "../../base/shown-length.ts";
 import { encodedValueOf } from "../../bodies/json-inspection.ts";
+import { invalid } from "../../http/json-request.ts";
 import type { ActionRequest } from "../actions/action-request.ts";
 import { deploymentFor } from "../deployments/deployment-lookup.ts";
 import { checkLargeNumbers } from "../large-numbers.ts";
-import { failureOf, newestOf, originalOf, readHistory, UnsafeRestart } from "./history.ts";
+import { outdatedRestartOf, refuseLostEdit } from "./aborted-restart.ts";
+import { Choices } from "./choices.ts";
+import { DEPTH_MAX } from "./fates.ts";
+import { failureOf, isNamed, newestOf, originalOf, readHistory, UnsafeRestart } from "./history.ts";
 import { InputEdit } from "./input-edit.ts";
 import { requireRestartable, restartFrom, type How, type Planner } from "./restart-records.ts";
 import { TreePlanner, type RestartTree } from "./restart-tree.ts";
 
-const ALL_FAILED =
-  "If that work neither compensated for a failure nor reversed an earlier step, use --from all-failed. If it reversed all earlier steps, restart without --from";
+const HOW_TO_ANSWER =
+  "Nothing was changed. Answer each question with --keep STEP or --rerun STEP, or all of them with --others keep|rerun. " +
+  "If a step after the failure was a fallback for the failed step, --keep the failed step. " +
+  "Alternatively, holdfast invocations restart <id> --from <n> keeps the journal up to that command and repeats the rest.";
+const HOW_TO_REREAD =
+  "Nothing was changed. If the kept results do not depend on the changed state, restart with --from failed --reread-state. " +
+  "Otherwise, choose a command before the read with --from N.";
 
-type Prepared = RestartTree & { readonly changes: readonly InputChange[] | undefined };
+type Prepared = RestartTree & {
+  readonly changes: readonly InputChange[] | undefined;
+  readonly choices: Choices;
+};
 
 /** Returns the plan, or the response if there is nothing to do. Throws if the restart is rejected. */
 export function* prepareRestart(
@@ -33,23 +50,45 @@ export function* prepareRestart(
   const deployment = deploymentFor(tables, given, request.deployment ?? "latest");
   const row = typeof request.fromCommand === "string" ? toContinue(engine, given, request) : given;
   requireRestartable(tables, row, deployment);
-  const edit = InputEdit.of(tables, row, request, deployment);
+  const edit = InputEdit.of(tables, row, request, deployment, given);
+  if (edit === undefined && typeof request.fromCommand === "string" && request.repeat !== true)
+    refuseLostEdit(row);
+  if (request.rereadState === true && typeof request.fromCommand !== "string")
+    throw invalid('"rereadState" requires a restart from the failed step (--from failed)', {
+      field: "rereadState",
+    });
+  const choices = new Choices(request, request.fromCommand === "all-failed", row.id);
   try {
-    return { ...(yield* restartOf(engine, row, request, { deployment, edit })), changes: edit?.changes };
+    const tree = yield* planRestart(engine, row, request, { deployment, edit, choices });
+    return { ...tree, changes: edit?.changes, choices };
   } catch (error) {
     if (!(error instanceof UnsafeRestart)) throw error;
-    const reason = error.isForPerson ? `${error.message}. ${ALL_FAILED}` : error.message;
-    throw new HoldfastError("restart-unsafe", { invocationId: row.id, reason });
+    throw unsafeRestart(row.id, choices, error);
   }
 }
 
-function* restartOf(
+/** Open questions take precedence, because their answers can remove the reason for a rejection. */
+function unsafeRestart(invocationId: string, choices: Choices, error: UnsafeRestart): HoldfastError {
+  const { questions, questionCount, summary: reason } = choices;
+  if (reason === undefined)
+    return new HoldfastError("restart-unsafe", { invocationId, reason: error.message });
+  return new HoldfastError(
+    "restart-unsafe",
+    { invocationId, reason, questions, questionCount },
+    {
+      message: `Restarting "${invocationId}" needs a choice: ${reason}`,
+      hint: questions[0]?.kind === "state-changed" ? HOW_TO_REREAD : HOW_TO_ANSWER,
+    },
+  );
+}
+
+function* planRestart(
   engine: Planner,
   row: Readonly<Invocation>,
-  { fromCommand = 0, result }: ActionRequest,
-  how: How,
+  { fromCommand = 0, result, repeat }: ActionRequest,
+  how: How & { readonly choices: Choices },
 ): Work<RestartTree> {
-  const planner = new TreePlanner(engine, fromCommand === "all-failed");
+  const planner = new TreePlanner(engine, how.choices);
   if (result !== undefined) {
     const { json, oversized } = encodedValueOf(result.value);
     const edited = { kind: "value", value: json } as const;
@@ -71,7 +110,45 @@ function* restartOf(
       from: "its failed step",
       reason: "it did not fail",
     });
+  if (repeat !== true) yield* refuseSuperseded(engine, row);
+  const earlier = repeat === true || outdatedRestartOf(row) !== undefined ? undefined : restartOf(row);
+  if (earlier !== undefined && engine.tables.invocations.get(earlier) === undefined) {
+    const reason = `its restart ${earlier} is no longer retained, and may have done the remaining work`;
+    how.choices.ask(
+      { invocationId: row.id, commandIndex: 0, name: "earlier restart" },
+      "cannot-keep",
+      reason,
+      ["rerun"],
+    );
+  }
   return yield* planner.plan(row, how);
+}
+
+/** Throws if the restart of a caller has called the handler again, and so continues the work of this invocation. */
+function* refuseSuperseded({ tables }: Planner, row: Readonly<Invocation>): Work<void> {
+  for (
+    let callee = row, depth = 0;
+    callee.source.kind === "invocation" && !isNamed(callee) && depth < DEPTH_MAX;
+    depth++
+  ) {
+    const { id, source } = callee;
+    const caller = tables.invocations.get(source.id);
+    if (caller === undefined || failureOf(caller) === undefined) return;
+    const restart = newestOf(tables, caller);
+    const call = (yield* readHistory(tables, caller)).steps.find((step) => step.callee === id);
+    if (call?.command.type !== MessageType.Call) return;
+    callee = caller;
+    if (restart.id === caller.id) continue;
+    if (
+      restart.inherited?.seedId === undefined ||
+      restart.journalLength === 0 ||
+      restart.extras?.partial !== undefined
+    )
+      return;
+    const calls = [...(yield* readHistory(tables, restart)).steps, ...restart.inherited.calls];
+    if (calls.some((each) => each.callee === id)) return;
+    throw new UnsafeRestart(`its caller was restarted as ${restart.id}, which continues its work`);
+  }
 }
 
 function* commandNamed({ tables }: Planner, row: Readonly<Invocation>, name: string): Work<number> {
@@ -98,7 +175,7 @@ function restartedBefore(
   if (typeof request.fromCommand !== "string") return undefined;
   const newest = toContinue(engine, row, request);
   if (newest === row || failureOf(newest) !== undefined) return undefined;
-  if (InputEdit.of(engine.tables, newest, request, undefined) !== undefined)
+  if (InputEdit.of(engine.tables, newest, request, undefined, row) !== undefined)
     throw new HoldfastError(
       "restart-unsupported",
       {

@@ -3,13 +3,13 @@
  * restarted by its own partition before the caller is, and the caller's restart then waits for it.
  */
 import { refuseUnconfirmed, type Invocation, type Work } from "@holdfast/engine";
-import { HoldfastError } from "@holdfast/protocol";
+import { HoldfastError, type RestartChoices } from "@holdfast/protocol";
 
 import { CopiedTables } from "../../engine/copied-tables.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import type { Procedure } from "../../engine/partition-calls.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
-import { DEPTH_MAX } from "./inheritance.ts";
+import { DEPTH_MAX } from "./fates.ts";
 import { withPauses } from "./pausing.ts";
 import type { Planner } from "./restart-records.ts";
 
@@ -96,19 +96,27 @@ class RemotePlanning {
 export type CalleeRestart = {
   readonly id: string;
   readonly fromCommand: "failed" | "all-failed";
+  readonly choices?: RestartChoices;
   /** The invocations whose restarts are waiting for this one. */
   readonly callers: readonly string[];
   /** If true, only checks that the restart would be accepted. */
   readonly isCheck: boolean;
 };
 
-export const RESTART_CALLEE: Procedure<CalleeRestart, void> = { name: "restart-callee" };
+/** A check returns the names in `choices` that match nothing. */
+export const RESTART_CALLEE: Procedure<CalleeRestart, readonly string[] | undefined> = {
+  name: "restart-callee",
+};
 
-/** Repeating this is safe, because a restart from the failed step does nothing if an earlier one is in flight or has succeeded. */
+/**
+ * Repeating this is safe, because a restart from the failed step does nothing if an earlier one is in flight or has succeeded.
+ * A check removes the names that match in a callee from `unused`.
+ */
 export async function restartCallees(
   engine: EngineAccess,
   ids: readonly string[],
   request: Omit<CalleeRestart, "id">,
+  unused = new Set<string | number>(),
 ): Promise<void> {
   const { callers, isCheck } = request;
   const restart = async (id: string): Promise<void> => {
@@ -119,7 +127,14 @@ export async function restartCallees(
       );
     const owner = engine.tables.partitions.remoteOwnerOf(id) ?? 0;
     try {
-      await engine.partitions?.call(owner, RESTART_CALLEE, { ...request, id }, { timeoutMs: CALLEE_MS });
+      const rest = await engine.partitions?.call(
+        owner,
+        RESTART_CALLEE,
+        { ...request, id },
+        { timeoutMs: CALLEE_MS },
+      );
+      for (const name of unused)
+        if (typeof name === "string" && rest?.includes(name) === false) unused.delete(name);
     } catch (error) {
       if (!(error instanceof HoldfastError) || callers.length > 1) throw error;
       const message = `${callers[0]} was not restarted, because its callee ${id} could not be: ${error.message}`;

@@ -4,6 +4,7 @@ import {
   idNextTo,
   keepsOnlyInput,
   keptJournal,
+  objectKeyOf,
   refuseRestart,
   refuseUnseeded,
   restartOf,
@@ -26,30 +27,17 @@ import {
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
-import {
-  failureOf,
-  hasEffect,
-  readHistory,
-  UnsafeRestart,
-  wasRefused,
-  type History,
-  type Step,
-} from "./history.ts";
+import type { Choices } from "./choices.ts";
+import { askAbout, decide, inheritsWork, type Asking, type Decisions, type PlanOptions } from "./fates.ts";
+import { failureOf, readHistory, UnsafeRestart, type History } from "./history.ts";
 import { inheritanceOf, NOTHING, unknownOutcomesOf } from "./inheritance.ts";
 import type { InputEdit } from "./input-edit.ts";
-import { appends } from "./list-check.ts";
-import { filter, find, passOver } from "./pausing.ts";
-import {
-  diagnose,
-  firstWithId,
-  idsOf,
-  repeatedFrom,
-  restartPointOf,
-  type Diagnosis,
-  type PointOptions,
-} from "./restart-point.ts";
-import { StateCheck } from "./state-check.ts";
-import { transactionsIn } from "./transactions.ts";
+import { filter, find } from "./pausing.ts";
+import { warningsOf } from "./plan-warnings.ts";
+import type { RecordedState } from "./recorded-state.ts";
+import { firstWithId, idsOf, restartPointOf } from "./restart-point.ts";
+import { keptStateOf, planState } from "./state-plan.ts";
+import { hasEffect, hasSucceeded, nameOf, type Step } from "./step.ts";
 
 export type Restart = {
   readonly row: Readonly<Invocation>;
@@ -57,20 +45,27 @@ export type Restart = {
   readonly record: RestartRecord;
   /** The kept calls whose callees are restarted too. */
   readonly calls: readonly Step[];
+  /** The commands after the copied journal that keep their results. */
+  readonly keptLater?: ReadonlySet<Step>;
   /** The signal indexes in the kept journal. */
   readonly signals: readonly number[];
   /** An explanation of why this restart point was chosen. */
   readonly reason?: string;
   /** The invocation's latest restart ("" for none), and its state, if the plan depends on them. */
   readonly previous?: string;
-  readonly state?: StateCheck | undefined;
+  readonly state?: RecordedState | undefined;
   /** True if the plan assumes that the new invocation gets its lock immediately. */
   readonly needsLock: boolean;
 };
 
 export type How = { readonly deployment?: string | undefined; readonly edit?: InputEdit | undefined };
 
-export type FailureOptions = How & PointOptions & { readonly takesAll: boolean; readonly depth: number };
+export type FailureOptions = PlanOptions & {
+  /** True if another restart of the same request gets the lock first. */
+  readonly isClaimed: boolean;
+  /** True if an earlier slice of the same restart created the lock holder. That lock does not cause a call to be reissued. */
+  readonly sharesLock: boolean;
+};
 
 export type Planner = Pick<EngineAccess, "tables" | "invocationIdFor"> & {
   /** Set if `tables` includes copies from other partitions. See `remote-callees.ts`. */
@@ -146,7 +141,8 @@ export function* restartFrom(
     fromCommand,
     result,
     edit,
-  }: How & Pick<RestartRecord, "fromCommand"> & { readonly result?: Result },
+    choices,
+  }: How & Pick<RestartRecord, "fromCommand"> & { readonly result?: Result; readonly choices: Choices },
 ): Work<Restart> {
   const { tables } = engine;
   const record = {
@@ -179,11 +175,14 @@ export function* restartFrom(
     );
   let inherited: Inheritance | undefined;
   try {
-    const cut = { before: fromCommand + 1, newId: record.newId, depth: 0, budget: { used: 0 } };
-    inherited = yield* unknownOutcomesOf(tables, history, { ...cut, edit });
+    const cut = { before: fromCommand + 1, newId: record.newId, budget: { entries: 0, bytes: 0 } };
+    inherited = yield* unknownOutcomesOf(tables, history, cut, { choices, edit, depth: 0 });
   } catch (error) {
     throw error instanceof UnsafeRestart ? refusal(error.message) : error;
   }
+  askAboutUndone({ choices, history }, result === undefined ? kept : kept.slice(0, fromCommand));
+  const state = fromCommand === 0 ? undefined : yield* keptStateOf(tables, history, fromCommand + 1, choices);
+  if (state !== undefined) inherited = { ...(inherited ?? NOTHING), state };
   // The calls that ended with the failed handler are repeated, unless the restart also keeps that failure.
   const stopped = kept.filter(
     ({ stoppedAt, index }) =>
@@ -201,6 +200,14 @@ export function* restartFrom(
   return { ...(yield* checked(tables, history, { ...record, carryOver })), calls };
 }
 
+function askAboutUndone(asking: Asking, kept: readonly Step[]): void {
+  for (const step of kept) {
+    if (!hasSucceeded(step) || (step.outcome !== "undone" && !step.isUndoUnknown)) continue;
+    const reason = `${nameOf(step)} ${step.isUndoUnknown ? "may have been" : "was"} undone, and the restart would keep its result. To run it again, use --from ${step.index - 1}`;
+    askAbout(asking, step, "undone", reason, ["keep"]);
+  }
+}
+
 /**
  * Builds a restart that performs the remaining work of a failed invocation. Its kept calls still refer to the old callees.
  * Throws UnsafeRestart.
@@ -211,62 +218,86 @@ export function* restartFromFailure(
   options: FailureOptions,
 ): Work<Restart> {
   const { tables } = engine;
-  const { takesAll, depth, edit } = options;
   const previous = restartOf(row) ?? "";
   const record = fromInput(engine, row, options);
   const history = yield* readHistory(tables, row);
-  const why = whyNothingIsKept(row);
-  if (why !== undefined) return { ...(yield* checked(tables, history, record)), previous, reason: why };
-  const diagnosis = yield* diagnose(history, takesAll);
-  const state = new StateCheck(tables, history);
-  yield passOver(history.steps);
-  const { before, dropped, calls, reason } = yield* restartPointOf(tables, diagnosis, state, options);
-  const needsLock = row.target.kind === "exclusive" && !state.isLocked && (state.isUsed || calls.length > 0);
-  const basis = { previous, state: state.isUsed ? state : undefined, needsLock };
-  yield passOver(history.steps);
-  if (hasLeftNothing(diagnosis)) {
-    state.requireRepeatable(repeatedFrom(diagnosis, 0));
-    return { ...(yield* checked(tables, history, record)), ...basis, reason };
-  }
-  const cut = { before, newId: record.newId, depth, budget: { used: 0 }, edit };
-  const carryOver = { dropped, callees: [], inherited: yield* inheritanceOf(tables, diagnosis, cut) };
+  if (row.attempt === 0 && row.inherited === undefined && row.commandCount === 1)
+    return {
+      ...(yield* checked(tables, history, record)),
+      previous,
+      reason: "the invocation had not started",
+    };
+  const decisions = yield* decide(tables, history, options);
+  const isExclusive = row.target.kind === "exclusive";
+  const isLocked = isExclusive && tables.objects.get(objectKeyOf(row.target))?.holder !== undefined;
+  const state = yield* planState(tables, decisions, isLocked || options.isClaimed);
+  const point = yield* restartPointOf(tables, decisions, state, isLocked && !options.sharesLock);
+  // Up to version 5 of Restate's protocol, the random numbers depend on the invocation's ID, so no command can be copied.
+  const isFresh = hasLeftNothing(decisions) || refuseUnseeded(row.id, row.restateVersion) !== undefined;
+  const [before, calls] = isFresh ? [1, []] : [point.before, point.calls];
+  const cut = { before, newId: record.newId, budget: { entries: 0, bytes: 0 } };
+  // With new random numbers, any command may differ from the original.
+  const { inherited, keptLater } = yield* inheritanceOf(
+    tables,
+    isFresh ? { ...decisions, horizon: 0 } : decisions,
+    state,
+    cut,
+  );
+  if (!isFresh && row.restateVersion > 0) askAboutUuids(decisions);
+  const { seedId: _seedId, takesSignals: _takesSignals, ...unseeded } = inherited;
+  const carryOver = {
+    dropped: point.dropped,
+    callees: [],
+    ...(isFresh ? { inherited: unseeded } : { inherited, keepsSignals: true as const }),
+  };
+  const isChecked =
+    inherited.state?.rereads === false &&
+    inherited.state.expected.some((each) => !("isUnread" in each)) &&
+    (isLocked || options.isClaimed);
+  const reason = [
+    point.reason,
+    ...(calls.length > 0 ? ["the invocations that it called also resume"] : []),
+    ...(isChecked ? ["it waits for its lock, and stops if the state that it read changes"] : []),
+  ].join("; ");
   return {
     ...(yield* checked(tables, history, { ...record, fromCommand: before - 1, carryOver })),
-    ...basis,
+    previous,
+    state,
+    needsLock: isExclusive && !isLocked && (state.expected.size > 0 || calls.length > 0),
     calls,
-    reason: calls.length === 0 ? reason : `${reason}; the invocations that it called also resume`,
+    keptLater,
+    reason: [reason, ...warningsOf(decisions, state, inherited, keptLater)].join(". Warning: "),
   };
 }
 
-function whyNothingIsKept(row: Readonly<Invocation>): string | undefined {
-  if (row.attempt === 0 && row.inherited === undefined && row.commandCount === 1)
-    return "the invocation had not started";
-  return refuseUnseeded(row.id, row.restateVersion) === undefined
-    ? undefined
-    : "the SDK generates different random numbers for a new invocation, so no steps can be kept";
+/** Restate's SDKs give steps no key, so handlers use UUIDs instead. A provider would repeat its old response for such a key. */
+function askAboutUuids(decisions: Decisions): void {
+  for (const [step, fate] of decisions.fates) {
+    if (fate !== "repeat" || step.role === undefined || step.outcome === "done") continue;
+    const reason = `${nameOf(step)} would run again with the same UUIDs. If it uses one as an idempotency key, restart without --from`;
+    askAbout(decisions, step, "same-uuid", reason, ["rerun"]);
+  }
 }
 
 /**
  * Returns true if every step of the invocation either failed without effect or was undone. The restart then starts from
  * scratch with new random numbers, so any key that the handler derives from them is also new.
  */
-function hasLeftNothing({ history, cause, work, takenBack }: Diagnosis): boolean {
-  const [, first] = work;
-  // The input was rejected, or the handler threw before issuing any command.
-  if (first === undefined && cause.kind === "threw") return history.row.inherited === undefined;
-  if (first?.command.type !== MessageType.Run || !hasEffect(first) || work.some(appends)) return false;
+function hasLeftNothing({ history: { row, work, signals }, cause, fates }: Decisions): boolean {
+  const { inherited } = row;
   if (
-    history.row.settledSignals.size + history.signals.length > 0 ||
-    history.row.inherited !== undefined ||
-    cause.kind === "stopped"
+    inherited?.seedId !== undefined ||
+    inheritsWork(inherited) ||
+    (inherited?.keys.bases.length ?? 0) + (inherited?.keys.steps.length ?? 0) > 0
   )
     return false;
-  const failed = new Set(cause.failed);
-  // Ignore tickets, because only the transaction changes the user's data. Count every transaction, because `hasEffect`
-  // mistakes one that is named "now" for a read of the clock.
-  const transactions = transactionsIn(work);
-  const tickets = new Set(transactions.values());
-  return work
-    .filter((step) => transactions.has(step) || (hasEffect(step) && !tickets.has(step)))
-    .every((step) => takenBack.has(step) || (failed.has(step) && wasRefused(step)));
+  const [, first] = work;
+  // The input was rejected, or the handler threw before issuing any command.
+  if (first === undefined) return cause.kind === "threw";
+  if (first.role === undefined || !hasEffect(first) || cause.kind === "stopped") return false;
+  if (row.settledSignals.size + signals.length > 0) return false;
+  const isVoid = ([step, fate]: [Step, string]): boolean =>
+    step.role !== undefined &&
+    (fate === "repeat" || step.role === "ticket" || step.failure?.isTicketUsed === true);
+  return [...fates].every(isVoid);
 }

@@ -8,11 +8,12 @@ import {
   type Work,
 } from "@holdfast/engine";
 
-import { failureOf, nameOf, newestOf, refuseRemovedRestart, UnsafeRestart } from "./history.ts";
-import { DEPTH_MAX } from "./inheritance.ts";
+import type { Choices } from "./choices.ts";
+import { DEPTH_MAX } from "./fates.ts";
+import { failureOf, newestOf, refuseRemovedRestart, UnsafeRestart } from "./history.ts";
 import { BYTES_PER_COST } from "./pausing.ts";
-import { withRereads } from "./rereading.ts";
 import { restartFromFailure, type How, type Planner, type Restart } from "./restart-records.ts";
+import { nameOf } from "./step.ts";
 
 /** The number of journal entries that a slice copies, per unit of `sliceSize`. */
 export const ENTRIES_PER_UNIT = 20;
@@ -56,7 +57,7 @@ function withoutCallees(tables: Tables, root: Restart): RestartTree {
 /** Plans one tree. Without `preceding`, it checks every callee. Otherwise, it stops as soon as the tree is known to be large. */
 export class TreePlanner {
   readonly #engine: Planner;
-  readonly #takesAll: boolean;
+  readonly #choices: Choices;
   readonly #preceding: Preceding | undefined;
   readonly #newIds = new Map<string, string>();
   readonly #locks = new Set<string>();
@@ -65,9 +66,9 @@ export class TreePlanner {
   #count = 0;
   #size = 0;
 
-  constructor(engine: Planner, takesAll: boolean, preceding?: Preceding) {
+  constructor(engine: Planner, choices: Choices, preceding?: Preceding) {
     this.#engine = engine;
-    this.#takesAll = takesAll;
+    this.#choices = choices;
     this.#preceding = preceding;
   }
 
@@ -79,8 +80,9 @@ export class TreePlanner {
   /** Adds the failed callees to a restart. Throws like `plan`. */
   *planCallees(own: Restart): Work<RestartTree> {
     this.#size = sizeOf(own.row);
+    const root = own.calls.length === 0 ? own : yield* this.#withCallees(own, 0);
+    this.#choices.requireAnswers();
     if (own.calls.length === 0) return withoutCallees(this.#engine.tables, own);
-    const root = yield* this.#withCallees(own, 0);
     return {
       root,
       callees: this.#isLarge ? [] : this.#callees,
@@ -110,14 +112,11 @@ export class TreePlanner {
   }
 
   *#planOne(row: Readonly<Invocation>, how: How, depth: number): Work<Restart> {
-    const options = { ...how, takesAll: this.#takesAll, depth, sharesLock: this.#sharesLock(row) };
-    if (row.target.kind !== "exclusive") return yield* restartFromFailure(this.#engine, row, options);
-    const key = objectKeyOf(row.target);
-    const isClaimed = this.#locks.has(key) || this.#preceding?.locks.has(key) === true;
-    this.#locks.add(key);
-    const restart = yield* restartFromFailure(this.#engine, row, options);
-    if (restart.state === undefined || (restart.needsLock && !isClaimed)) return restart;
-    return yield* withRereads(this.#engine, restart, options);
+    const key = row.target.kind === "exclusive" ? objectKeyOf(row.target) : undefined;
+    const isClaimed = key !== undefined && (this.#locks.has(key) || this.#preceding?.locks.has(key) === true);
+    if (key !== undefined) this.#locks.add(key);
+    const options = { ...how, choices: this.#choices, depth, isClaimed, sharesLock: this.#sharesLock(row) };
+    return yield* restartFromFailure(this.#engine, row, options);
   }
 
   #sharesLock({ target }: Readonly<Invocation>): boolean {
@@ -140,7 +139,7 @@ export class TreePlanner {
         callees.set(called.id, this.successorOf(newest) ?? (yield* this.#addCallee(newest, depth + 1)));
       } catch (error) {
         if (!(error instanceof UnsafeRestart) || depth > 0) throw error;
-        throw new UnsafeRestart(`in ${nameOf(step)} (${newest.id}), ${error.message}`, error.isForPerson);
+        throw new UnsafeRestart(`in ${nameOf(step)} (${newest.id}), ${error.message}`);
       }
     }
     const { record } = restart;

@@ -18,9 +18,10 @@ import {
   type Tables,
   type Work,
 } from "@holdfast/engine";
-import { HoldfastError } from "@holdfast/protocol";
+import { HoldfastError, type RestartChoices } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
+import { Choices } from "./choices.ts";
 import { newestOf, UnsafeRestart } from "./history.ts";
 import { BYTES_PER_COST, readJournal, withPauses } from "./pausing.ts";
 import { withPreconditions } from "./preconditions.ts";
@@ -56,6 +57,7 @@ type Source = {
   /** The command indexes of the calls whose callees are restarted. */
   readonly calls: ReadonlySet<number>;
   readonly takesAll: boolean;
+  readonly given: RestartChoices;
   readonly completedAt: number;
 };
 
@@ -162,6 +164,7 @@ class SlicedRestart {
       waits,
       calls: new Set(sliced.calls),
       takesAll: sliced.takesAll,
+      given: sliced.choices ?? {},
       completedAt,
     };
   }
@@ -171,7 +174,7 @@ class SlicedRestart {
     const planned = await this.#plan(source, position, units);
     if (planned === undefined) return false;
     const { slice, part } = planned;
-    const trees = slice.trees.map((tree) => withPreconditions(this.#engine.tables, tree, source.takesAll));
+    const trees = slice.trees.map((tree) => withPreconditions(this.#engine.tables, tree, source));
     if (!trees.every((tree) => tree !== undefined)) return false;
     const restarts = trees.flat();
     if ((await this.#propose({ kind: "restart-slice", restarts, part }))?.ok !== true) return false;
@@ -238,7 +241,7 @@ class SlicedRestart {
     const newest = newestOf(tables, called);
     const { ids, after } = this.#created;
     const isNew = ({ id, createdAt }: Readonly<Invocation>): boolean => ids.has(id) || createdAt > after;
-    const planner = new TreePlanner(engine, source.takesAll, { ...slice, isNew });
+    const planner = new TreePlanner(engine, new Choices(source.given, source.takesAll), { ...slice, isNew });
     try {
       return planner.successorOf(newest) ?? addTree(slice, yield* planner.plan(newest, {}));
     } catch (error) {

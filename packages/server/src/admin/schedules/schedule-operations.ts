@@ -31,6 +31,7 @@ import { refuseUnsigned } from "../../ingress/deliveries.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
 import { Calendar } from "../../schedules/calendar.ts";
 import { dateWarnings } from "../../schedules/date-bounds.ts";
+import { earlyRunWarning } from "../../schedules/early-run.ts";
 import {
   checkTogether,
   requireUnambiguous,
@@ -98,7 +99,8 @@ export class ScheduleOperations {
     const row = this.#row(name);
     const { tables } = this.#engine;
     const info = scheduleInfo(row, tables.schedules.history(row), NEXT_SHOWN);
-    return this.#durable(withWarnings(info, twinWarnings(this.#engine, row)));
+    const early = earlyRunWarning(row, settingsOfSchedule(row), this.#engine.now()) ?? [];
+    return this.#durable(withWarnings(info, twinWarnings(this.#engine, row).concat(early)));
   }
 
   async create(request: unknown): Promise<ScheduleInfo> {

@@ -1,11 +1,12 @@
 /** Finds the invocations that failed permanently on the releases being rolled back, and that need a restart. */
 
-import { restartOf, type Invocation, type Tables, type Work } from "@holdfast/engine";
+import { type Invocation, isAbortedRestart, restartOf, type Tables, type Work } from "@holdfast/engine";
 import { shortText, TagTally, withoutValues, type RollBack } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { checkedInvocation } from "../check/check.ts";
 import { eachMatch } from "../invocations/invocation-search.ts";
+import { outdatedRestartOf } from "../restart/aborted-restart.ts";
 import { failureOf } from "../restart/history.ts";
 import { Sends, whyCalledOff } from "../restart/left-out.ts";
 import { withPauses } from "../restart/pausing.ts";
@@ -109,7 +110,8 @@ export function* toRunAgain(
   onRemote?: (caller: { readonly id: string; readonly callee: string }) => void,
 ): Work<Readonly<Invocation> | undefined> {
   for (let row: Readonly<Invocation> | undefined = failed; row !== undefined;) {
-    if (failureOf(row) === undefined || restartOf(row) !== undefined) return undefined;
+    const isRestarted = restartOf(row) !== undefined && outdatedRestartOf(row) === undefined;
+    if (failureOf(row) === undefined || isRestarted || isAbortedRestart(row)) return undefined;
     let first: Readonly<Invocation> | undefined = row;
     while (first?.source.kind === "restart") first = tables.invocations.get(first.source.id);
     if (first?.source.kind !== "invocation" || (yield* sends.has(first.source.id, first.id))) return row;

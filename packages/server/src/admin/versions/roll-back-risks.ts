@@ -26,7 +26,7 @@ export function risksOf(engine: ReleaseSource, legs: readonly Leg[]): readonly s
     ...moving.flatMap(repairedHandlers),
     ...moving.flatMap((leg) => changedContracts(tables, leg)),
     ...moving.flatMap((leg) => changedSchedules(tables, leg)),
-    ...moving.flatMap((leg) => lostSubscriptions(tables, leg)),
+    ...moving.flatMap((leg) => lostEventOptions(tables, leg)),
     ...changedCallees(engine, moving),
     ...affectedHandlers(moving),
   ];
@@ -103,18 +103,13 @@ function changedSchedules(tables: Tables, { history: { service, current }, targe
   );
 }
 
-function lostSubscriptions(
-  tables: Tables,
-  { history: { service, current }, target }: Leg,
-): readonly string[] {
+function lostEventOptions(tables: Tables, { history: { service, current }, target }: Leg): readonly string[] {
   return (serviceOn(tables, current, service)?.handlers ?? []).flatMap(
-    ({ name: handler, on = [], cancelOn = [], batch }) => {
+    ({ name: handler, cancelOn = [], batch }) => {
       const then = handlerOn(tables, target, { service, handler });
-      const lost = on.filter((event) => then?.on?.includes(event) !== true);
       const ignored = cancelOn.filter((event) => then?.cancelOn?.includes(event) !== true);
       return [
         ...(ignored.length === 0 ? [] : [`have cancelOn for ${listOf(ignored)}`]),
-        ...(lost.length === 0 ? [] : [`subscribe to ${listOf(lost)}`]),
         ...(batch !== undefined && then !== undefined && then.batch === undefined ? ["accept batches"] : []),
       ].map((what) => `${service}/${handler} does not ${what} on ${target.info.name}.`);
     },

@@ -16,6 +16,7 @@ import type { JudgedRelease, ServiceReleases } from "../../history/releases.ts";
 import { invalid } from "../../http/json-request.ts";
 import { requireDeployment } from "../deployments/deployment-lookup.ts";
 import { discoverAgain } from "../deployments/deployment-reach.ts";
+import { formerServices } from "./roll-back-remaining.ts";
 
 export type Choice = {
   readonly target: JudgedRelease;
@@ -35,6 +36,7 @@ const ALTERNATIVES_MAX = 3;
 export function chooseTarget(tables: Tables, history: ServiceReleases, wanted: string | undefined): Choice {
   const { current, isRolledBack } = history;
   if (wanted === undefined) {
+    rejectFirstRenamedRelease(tables, history);
     // Two operators may request the same rollback, so a repeated rollback does not go further back.
     if (!isRolledBack) return lastHealthyBefore(history, current);
     const why = `The service was already rolled back to ${current.info.name}. To choose another release, use --to.`;
@@ -45,6 +47,15 @@ export function chooseTarget(tables: Tables, history: ServiceReleases, wanted: s
   const { name, health, healthReason } = target.info;
   const why = `Release ${name} was requested. Its health is "${health}": ${healthReason}.`;
   return { target, why, skipped: between(history, target, current) };
+}
+
+/** The releases from before a rename belong to the former name. */
+function rejectFirstRenamedRelease(tables: Tables, { service, releases }: ServiceReleases): void {
+  const manifest = releases.length === 1 ? tables.service(service)?.manifest : undefined;
+  const former = manifest && formerServices(manifest).findLast((name) => tables.service(name) !== undefined);
+  if (former === undefined) return;
+  const hint = `Service ${service} was renamed from ${former}. Run: holdfast services rollback ${former} --reason TEXT`;
+  throw new HoldfastError("no-earlier-deployment", { service }, { hint });
 }
 
 /**

@@ -1,12 +1,11 @@
 /** Collects the warnings for a rollback plan. */
 
-import { counted, declaredScheduleName, type EndpointManifest } from "@holdfast/protocol";
+import { counted, type EndpointManifest } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { totalOf } from "../../history/handler-health.ts";
 import type { JudgedRelease, ReleaseSource } from "../../history/releases.ts";
 import { callsWithoutHandler } from "../deployments/calls-without-handler.ts";
-import { schedulesOfService } from "../schedules/left-running.ts";
 import { leftBy, type Leg } from "./roll-back-legs.ts";
 import { risksOf } from "./roll-back-risks.ts";
 
@@ -25,10 +24,7 @@ export function warningsOf(
     if (isAlong(name) || deployment === target.info.deployment) return [];
     if (isServed(name)) return [`Service ${name} has moved to ${deployment} and is not rolled back.`];
     if (deployment !== left) return [];
-    return [
-      `The earlier deployment does not serve ${name}, which stays on ${deployment}.`,
-      ...schedulesOfService(tables, name),
-    ];
+    return [`The earlier deployment does not serve ${name}, which stays on ${deployment}.`];
   });
   const isNameLost = target.stored.reported !== undefined && found.release === undefined;
   const isCurrentHealthy =
@@ -57,24 +53,10 @@ export function warningsOf(
   ];
 }
 
-/** Returns warnings about the unstarted calls and declared schedules that the target cannot run. */
+/** Returns warnings about the unstarted calls that the target cannot run. */
 function stoppedWork(engine: ReleaseSource, service: string, found: EndpointManifest): readonly string[] {
   const next = found.services.find(({ name }) => name === service);
-  const served = (handler: string) => next?.handlers.find(({ name }) => name === handler);
-  const schedules = [...engine.tables.schedules.declared()].filter(
-    ({ name, declared, ended }) =>
-      declared?.service === service &&
-      ended === undefined &&
-      !served(declared.handler)?.schedules?.some(
-        (each) => declaredScheduleName(service, declared.handler, each.name) === name,
-      ),
-  );
-  return [
-    ...(next === undefined ? [] : callsWithoutHandler(engine, next)).map((warning) => `${warning}.`),
-    ...schedules.map(
-      ({ name }) => `The schedule ${name} will stop, because the target release does not declare it.`,
-    ),
-  ];
+  return (next === undefined ? [] : callsWithoutHandler(engine, next)).map((warning) => `${warning}.`);
 }
 
 function healthWarnings(

@@ -18,10 +18,13 @@ import { jsonOf, param, readQuery, type AdminAnswer, type AdminExchange } from "
 import { countInvocations } from "../invocations/invocation-counts.ts";
 import { description, pausesIn } from "../limit-rules.ts";
 import { sumOf } from "../partitions/gather.ts";
+import { compareTriggers } from "../triggers/compare.ts";
+import { renamedRuleWarnings, triggerRenames } from "../triggers/renamed-rules.ts";
 import { failedEverywhere } from "./failed-everywhere.ts";
 import { failedSinceRelease, periodsOf } from "./failed-since-release.ts";
 import { leftBy, legsOf, replacedAt, undoOf, type Leg } from "./roll-back-legs.ts";
 import type { Wanted } from "./roll-back-order.ts";
+import { remainingWork } from "./roll-back-remaining.ts";
 import { chooseTarget, verifyServed } from "./roll-back-target.ts";
 import { warningsOf } from "./roll-back-warnings.ts";
 import { judgeBack } from "./roll-backs.ts";
@@ -71,6 +74,11 @@ async function finish(
     ...planned,
     ...judged,
     ...notStarted,
+    warnings: [
+      ...planned.warnings,
+      ...(await remainingWork(engine, legs, code.manifest)),
+      ...renamedRuleWarnings(engine.tables, triggerRenames(planned.triggers ?? [])),
+    ],
     failed: await (engine.partitions === undefined
       ? failedSinceRelease(engine, legs)
       : failedEverywhere(engine, legs.flatMap(periodsOf))),
@@ -111,6 +119,8 @@ async function begin(exchange: AdminExchange) {
         const tried =
           record && (await engine.propose({ ...record, breaking: breaking || dryRun, dryRun: true }));
         if (tried?.ok === false) throw switchRefusal(tried, { url: to.url });
+        const only = record?.release?.services ?? [];
+        const triggers = await compareTriggers(engine, { services: found.services, deployment: to.id, only });
         const planned = {
           dryRun,
           to: { id: to.id, url: to.url, createdAt: iso(to.createdAt) },
@@ -130,7 +140,8 @@ async function begin(exchange: AdminExchange) {
             wasBack: leg.history.current === leg.target,
           })),
           breaks: tried?.detail?.notes ?? [],
-          warnings: warningsOf(use, legs, found),
+          ...(triggers.length > 0 && { triggers }),
+          warnings: [...warningsOf(use, legs, found), ...triggers.flatMap(({ warning }) => warning ?? [])],
           undo: undoOf(legs),
         };
         const wanted = wantedOf(to.id, legs, unchecked);

@@ -5,42 +5,27 @@ import { conclude } from "@holdfast/protocol";
 
 import { service } from "../../../../engine/src/testing/handlers.ts";
 import { World } from "../../../../engine/src/testing/world.ts";
+import { invocationCase } from "../check/trial-cases.ts";
 import { Tally } from "./roll-backs.ts";
 
-test("if the target's SDK replays but cannot look ahead, failing and running invocations move, and waiting ones stay", () => {
+test("if the target's SDK replays but cannot look ahead, failing and running invocations move, and those that wait for a signal stay", () => {
   const w = new World({ monitored: false });
   for (const id of ["old", "new"]) w.register([service("shop", ["buy"])], { id });
-  const [failing, running, waiting] = [1, 2, 3].map(() => w.invoke("shop/buy"));
+  const [failing, running, sleeping, waiting] = [1, 2, 3, 4].map(() => w.invoke("shop/buy"));
   const suspend = (attempt): void => attempt.suspend([attempt.sleep(1_000_000)]);
   w.attempt(failing).error("timeout");
-  suspend(w.attempt(waiting));
+  suspend(w.attempt(sleeping));
+  w.attempt(waiting).suspend([], { namedSignals: [["approved", 0]] });
   const attempt = w.attempt(running);
   const tally = new Tally({ tables: w.tables } as never, "old", false);
-  const verdict = conclude({ kind: "goes-on" }, undefined, false);
-  const takes = (id: string): boolean => tally.takes(w.tables.invocations.get(id) ?? assert.fail(), verdict);
-  assert.deepEqual([failing, running, waiting].map(takes), [true, true, false]);
-  suspend(attempt);
+  const takes = (id: string): boolean => {
+    const row = w.tables.invocations.get(id) ?? assert.fail();
+    const { subject } = invocationCase({ tables: w.tables } as never, row, true);
+    return tally.takes(row, conclude({ kind: "goes-on" }, undefined, subject));
+  };
+  assert.deepEqual([failing, running, sleeping, waiting].map(takes), [true, true, true, false]);
+  attempt.suspend([], { namedSignals: [["approved", 0]] });
   assert.equal(takes(running), true, "it was suspended for the move");
-});
-
-test("an invocation whose step values were not compared moves, and is reported as not fully checked", () => {
-  const w = new World({ monitored: false });
-  for (const id of ["old", "new"]) w.register([service("shop", ["buy"])], { id });
-  const tally = new Tally({ tables: w.tables } as never, "old", false);
-  const unreachable = {
-    kind: "cannot-tell",
-    cause: "no-baseline",
-    reason: "",
-    valuesNotCompared: true,
-  } as const;
-  for (const verdict of [
-    { kind: "goes-on" },
-    { kind: "goes-on", valuesNotCompared: true },
-    unreachable,
-  ] as const)
-    tally.onVerdict({ id: w.invoke("shop/buy"), journalLength: 1, verdict });
-  const { count, unchecked } = tally.result().going;
-  assert.deepEqual([count, unchecked], [3, 2]);
 });
 
 test("an unchecked rollback moves invocations with any unknown verdict, unless the target did not respond", () => {

@@ -97,7 +97,7 @@ export class Tally {
     }
     const going = this.#going;
     going.count += 1;
-    if (verdict.kind !== "goes-on" || verdict.valuesNotCompared === true) going.unchecked += 1;
+    if (verdict.kind !== "goes-on" || verdict.replays === true) going.unchecked += 1;
     if (row.status === "suspended") going.waiting += 1;
     else if (row.status === "running") going.running += 1;
     else if (isPausedByHand(row)) going.held += 1;
@@ -114,7 +114,7 @@ export class Tally {
     // SDK 0.1.0 cannot give a full verdict, so move an active invocation if its journal replays. Otherwise every failing
     // invocation would stay on the broken code.
     const isActive = verdict.replays === true && this.#active.has(row.id);
-    return this.#isUnchecked || isActive || verdict.valuesNotCompared === true ? undefined : objection;
+    return this.#isUnchecked || isActive ? undefined : objection;
   }
 
   result(): Judged {

@@ -37,6 +37,7 @@ import {
   type Unfit,
   type UnservedCounts,
 } from "./unserved.ts";
+import { pinIncompatibleCalls } from "./unstarted-calls.ts";
 
 /** The interval at which the watch checks whether a round is due, in ms. */
 const LOOK_MS = 500;
@@ -96,6 +97,8 @@ export class VersionWatch {
   readonly #replaced = new Set<string>();
   /** The release numbers at the last comparison, by deployment and service. Undefined if there is only one partition. */
   #releases: Map<string, number> | undefined;
+  /** For each service, the deployment and revision against which its delayed and queued calls were checked. */
+  readonly #checkedCode = new Map<string, string>();
   #places: readonly Place[] = [];
   readonly #unfit = new Map<string, Unfit>();
   /** Invocations that cannot move to the latest code. */
@@ -246,6 +249,7 @@ export class VersionWatch {
     const hasChanged = registered !== this.#registered || this.#replaced.size > 0;
     this.#registered = registered;
     if (hasChanged) this.#staying.clear();
+    await this.#pinIncompatibleCalls();
     if (hasChanged || this.#places.length > 0) this.#places = await placesWithoutCode(this.#engine);
     for (const deployment of Array.from(this.#replaced)) await this.#judgeOwn(deployment);
     await this.#moveUnstarted();
@@ -263,6 +267,15 @@ export class VersionWatch {
     this.#found = await this.#find(false);
     if (!hadProblem && !this.#isClosed)
       for (const problem of this.problems()) this.#options.onProblem?.(problem);
+  }
+
+  async #pinIncompatibleCalls(): Promise<void> {
+    for (const [service, { deployment, revision }] of Array.from(this.#engine.tables.services)) {
+      const code = `${deployment} ${revision}`;
+      if (this.#isClosed || this.#checkedCode.get(service) === code) continue;
+      await pinIncompatibleCalls(this.#engine, service, () => this.#isClosed);
+      this.#checkedCode.set(service, code);
+    }
   }
 
   /**
@@ -365,8 +378,7 @@ export class VersionWatch {
 
   /**
    * Moves calls that have made no progress to a release that has their handler. The first attempt pins a call to its
-   * deployment even if that deployment lacks the handler. The verdict of the replay check is ignored, because a call that
-   * has made no progress is equivalent to a queued call.
+   * deployment even if that deployment lacks the handler. As for a queued call, only an incompatible verdict prevents the move.
    */
   async #moveUnstarted(): Promise<void> {
     const { tables } = this.#engine;
@@ -379,7 +391,7 @@ export class VersionWatch {
         // Skip moves that the state machine would reject. They would otherwise be proposed again in every round.
         isLeftOut: (row) => hasProgressed(row) || refuseDeployment(tables, to, row) !== undefined,
         isStopped: () => this.#isClosed || moveTargetOf(tables, place) !== to,
-        takes: () => true,
+        takes: (_row, verdict) => verdict.kind !== "stops",
         resumes: (row) => !isPausedByHand(row),
       });
     }

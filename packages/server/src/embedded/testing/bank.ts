@@ -2,6 +2,7 @@
  * A fake bank that honors idempotency keys, and helpers that restart invocations, for tests that detect duplicate side
  * effects.
  */
+import { restartQuestionsOf } from "@holdfast/protocol";
 import { TerminalError, type Context, type RunOptions } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
@@ -83,4 +84,15 @@ export async function restartFailures(engine: TestEngine, more: Partial<BulkOrde
 
 function rethrow(error: unknown): never {
   throw error;
+}
+
+/** Returns the questions of a restart as "KIND: NAME". Fails if the restart does not ask. */
+export async function questionsOf(restarting: Promise<unknown>): Promise<string[]> {
+  const error: unknown = await restarting.then(
+    () => new Error("the restart did not ask"),
+    (reason: unknown) => reason,
+  );
+  const questions = restartQuestionsOf(error);
+  if (questions.length === 0) throw error;
+  return questions.map(({ kind, name }) => `${kind}: ${name}`);
 }

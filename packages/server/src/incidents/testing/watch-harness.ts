@@ -91,7 +91,10 @@ export class WatchHarness {
     await this.release(name, services);
   }
 
-  /** Advances the clock, and returns a fresh incident report. */
+  /**
+   * Advances the clock, and returns a fresh incident report. Any permanent failure opens an incident of the kind "failed", so the
+   * open ones of that kind are in `failed` instead of `open`.
+   */
   async after(minutes: number) {
     const start = this.past.clock.now();
     const end = start + minutes * MINUTE;
@@ -104,7 +107,11 @@ export class WatchHarness {
     await this.past.advanceTo(this.past.clock.now() + 6_001);
     await this.watch.report();
     await this.past.advanceTo(this.past.clock.now() + 6_001);
-    return await this.watch.report();
+    const report = await this.watch.report();
+    const { failed = [], open = [] } = Object.groupBy(report.open, ({ kind }) =>
+      kind === "failed" ? kind : "open",
+    );
+    return { ...report, open, failed, healed: report.healed.filter(({ kind }) => kind !== "failed") };
   }
 
   /** Advances the clock, and returns "kind severity" for each open incident. */

@@ -195,3 +195,8 @@ export function quickRetries(maxAttempts: number): Pick<FoldSettings, "retryPoli
     retryPolicy: { initialIntervalMs: 1, factor: 1, maxIntervalMs: 1, maxAttempts, onMaxAttempts: "pause" },
   };
 }
+
+export type Open = (services: Parameters<ReachHandlers>[0], options?: WorldOptions) => Promise<SessionWorld>;
+
+/** Declares a test of the session contract. */
+export type CheckSession = (title: string, body: (open: Open) => Promise<void>) => void;

@@ -25,7 +25,8 @@ import {
 
 import { VirtualClock } from "../../base/virtual-clock.ts";
 import { defaultCheckpointThresholds } from "../checkpointer.ts";
-import { PartitionProcessor, type ProcessorOptions } from "../processor.ts";
+import type { ProcessorOptions } from "../processor-options.ts";
+import { PartitionProcessor } from "../processor.ts";
 
 export const START_TIME = 1_900_000_000_000;
 

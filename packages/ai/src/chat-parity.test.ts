@@ -1,0 +1,150 @@
+/** Tests the behavior that users of the plain AI SDK expect from a chat. */
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { until } from "@holdfast/testkit";
+import { tool } from "ai";
+import { z } from "zod";
+
+import { ChatHarness } from "./testing/chat-harness.ts";
+import { finish, hang, scriptedModel, toolCall } from "./testing/scripted-model.ts";
+
+const inputSchema = z.object({});
+const REJECTED = [{ type: "error", error: { statusCode: 400 } }] as const;
+const tools = { pay: tool({ inputSchema, execute: () => "paid" }) };
+
+const open = (model, settings = {}) => ChatHarness.open({ model, tools, ...settings }, { replay: "always" });
+const stored = async (harness: ChatHarness) => (await harness.tab()).shown;
+
+describe("a page that removes messages", () => {
+  const CASES = {
+    "the first message": [[REJECTED], ["1"], ["New", "Done."]],
+    "several failed messages": [
+      [["A"], REJECTED, REJECTED],
+      ["2", "3"],
+      ["1", "A", "New", "Done."],
+    ],
+    "an earlier failed message": [[["A"], REJECTED, REJECTED], ["2"], ["1", "A", "3", "New", "Done."]],
+    "a message with a complete answer": [[["A"]], ["1"], ["1", "A", "New", "Done."]],
+  };
+  for (const [name, [responses, removed, expected]] of Object.entries(CASES))
+    for (const isReloaded of [false, true])
+      it(`handles ${name} ${isReloaded ? "after" : "without"} a reload`, async (t) => {
+        t.mock.method(console, "warn", () => {});
+        await using harness = await open(scriptedModel(...responses, ["Done."]));
+        let tab = await harness.tab();
+        for (const index of responses.keys()) await tab.sendMessage({ text: String(index + 1) });
+        if (isReloaded) tab = await harness.tab();
+        tab.messages = tab.messages.filter(({ parts }) => !removed.includes(parts[0]?.text));
+        await tab.sendMessage({ text: "New" });
+        assert.deepEqual(await stored(harness), expected);
+      });
+
+  it("removes a partial answer with its question, unless the answer has called a tool", async (t) => {
+    t.mock.method(console, "warn", () => {});
+    await using harness = await open(scriptedModel(["Wait.", hang], [toolCall("pay")], REJECTED, ["Done."]));
+    const tab = await harness.tab();
+    const sent = tab.sendMessage({ text: "1" });
+    await until(() => tab.shown[1] === "Wait.");
+    await Promise.all([tab.holdfast.stop("c1"), sent]);
+    for (const text of ["2", "3"]) {
+      tab.messages = [];
+      await tab.sendMessage({ text });
+    }
+    assert.deepEqual(await stored(harness), ["2", "[pay output-available]", "3", "Done."]);
+  });
+
+  it("does not remove the failed message of another tab", async () => {
+    await using harness = await open(scriptedModel(REJECTED, ["Done."]));
+    const tab = await harness.tab();
+    await (await harness.tab()).sendMessage({ text: "1" });
+    await tab.sendMessage({ text: "2" });
+    assert.deepEqual(await stored(harness), ["1", "2", "Done."]);
+  });
+});
+
+for (const action of ["edit", "regenerate"])
+  it(`a page cannot ${action} a message if another tab has sent a later one`, async () => {
+    await using harness = await open(scriptedModel(["A"], ["B"]));
+    const tab = await harness.tab();
+    await tab.sendMessage({ text: "1" });
+    await (await harness.tab()).sendMessage({ text: "2" });
+    await (action === "edit"
+      ? tab.sendMessage({ text: "one", messageId: tab.messages[0].id })
+      : tab.regenerate());
+    assert.match(tab.error.message, /has later messages/);
+    assert.deepEqual(await stored(harness), ["1", "A", "2", "B"]);
+  });
+
+describe("a page that continues a complete answer", () => {
+  it("keeps the answer's text when it retries the continuation", async () => {
+    await using harness = await open(scriptedModel(["A", finish("length")], REJECTED, ["B"]));
+    const tab = await harness.tab();
+    await tab.sendMessage({ text: "1" });
+    await tab.sendMessage();
+    await tab.sendMessage();
+    assert.deepEqual(
+      [tab.shown, await stored(harness)],
+      [
+        ["1", "A|B"],
+        ["1", "A|B"],
+      ],
+    );
+  });
+
+  it("is rejected if it shows only a part of the answer", async () => {
+    const gate = Promise.withResolvers<void>();
+    const model = scriptedModel(["a", () => gate.promise, "b"]);
+    await using harness = await open(model);
+    const tab = await harness.tab();
+    void tab.sendMessage({ text: "1" });
+    await until(() => tab.shown[1] === "a");
+    await tab.stop();
+    gate.resolve();
+    await tab.sendMessage();
+    assert.match(tab.error.message, /Reload the chat/);
+    assert.equal(model.doStreamCalls.length, 1);
+  });
+});
+
+describe("a tool that has completed", () => {
+  for (const toolSteps of [{}, { pay: false }])
+    it(`delivers a bigint as a string with toolSteps ${JSON.stringify(toolSteps)}`, async () => {
+      const model = scriptedModel([toolCall("pay")], ["Done."]);
+      const pay = tool({ inputSchema, execute: () => ({ id: 2n ** 64n }) });
+      await using harness = await open(model, { tools: { pay }, toolSteps });
+      const tab = await harness.tab();
+      await tab.sendMessage({ text: "1" });
+      const value = { id: "18446744073709551616" };
+      assert.deepEqual(tab.lastMessage.parts[1].output, value);
+      assert.deepEqual(model.doStreamCalls[1].prompt[2].content[0].output, { type: "json", value });
+    });
+
+  it("pauses the answer if its output has no JSON form", async () => {
+    const model = scriptedModel([toolCall("pay")]);
+    const row = { rows: [] };
+    row.rows.push(row);
+    await using harness = await open(model, {
+      tools: { pay: tool({ inputSchema, execute: () => row }) },
+      toolSteps: { pay: false },
+    });
+    void (await harness.tab()).sendMessage({ text: "1" });
+    await until(async () => (await Array.fromAsync(harness.engine.list({ status: ["paused"] }))).length > 0);
+    assert.equal(model.doStreamCalls.length, 1);
+  });
+});
+
+it("a chat calls onError when an answer fails, and onAbort when it is stopped", async () => {
+  const events = new Set<string>();
+  const model = scriptedModel(REJECTED, [toolCall("pay")], REJECTED, [toolCall("pay")], ["Wait.", hang]);
+  await using harness = await open(model, {
+    onError: ({ error }) => void events.add(`${error.code} ${model.doStreamCalls.length}`),
+    onAbort: ({ steps }) => void events.add(`stopped after ${steps.length} step`),
+  });
+  const tab = await harness.tab();
+  for (const text of ["1", "2"]) await tab.sendMessage({ text });
+  const sent = tab.sendMessage({ text: "3" });
+  await until(() => tab.shown.at(-1).endsWith("Wait."));
+  await Promise.all([tab.holdfast.stop("c1"), sent]);
+  assert.deepEqual([...events], ["model-rejected 1", "model-rejected 3", "stopped after 1 step"]);
+});

@@ -1,0 +1,35 @@
+/** The options with which the commands select retained events. */
+import type { EventFilter, EventSelection } from "@holdfast/protocol";
+
+import type { OptionSpecs } from "../../command.ts";
+import { instantOf } from "../../invocations/filter-options.ts";
+
+export const selectionOptions = {
+  key: { type: "string", value: "KEY", help: "only events with this key" },
+  scope: { type: "string", value: "SCOPE", help: "only events in this scope; default all scopes" },
+  id: { type: "string", value: "ID", help: "only the event with this ID" },
+  before: {
+    type: "string",
+    value: "TIME",
+    help: "only events before this time, or older than a duration such as 2h",
+  },
+} as const satisfies OptionSpecs;
+
+export const filterOptions = {
+  ...selectionOptions,
+  after: {
+    type: "string",
+    value: "TIME",
+    help: "only events after this time, or newer than a duration such as 2h",
+  },
+  missed: { type: "boolean", help: "only events that arrived after their name had lost its subscribers" },
+} as const satisfies OptionSpecs;
+
+export function readSelection({ key, scope, id, before }: EventSelection, now: number): EventSelection {
+  return { key, scope, id, before: before === undefined ? undefined : instantOf(before, "--before", now) };
+}
+
+export function readFilter(options: EventFilter, now: number): EventFilter {
+  const after = options.after === undefined ? undefined : instantOf(options.after, "--after", now);
+  return { ...readSelection(options, now), after, missed: options.missed };
+}

@@ -1,0 +1,33 @@
+import { changeOptions, confirmOption, defineCommand, type Command } from "../../command.ts";
+import { ExitCode } from "../../exit-code.ts";
+import { connectTo } from "../../shared/connect-to.ts";
+import { OBJECT_HELP, objectAddress } from "../../shared/object-address.ts";
+import { expectedVersion, reportChange, versionOption } from "../../shared/state-change.ts";
+
+export const remove: Command = defineCommand({
+  description:
+    "Deletes one list of a key. Journals that have read the list keep its items until they are purged.",
+  args: [
+    { name: "object", help: OBJECT_HELP },
+    { name: "name", help: "name of the list" },
+  ],
+  options: {
+    scope: { type: "string", value: "SCOPE", help: "scope of the key" },
+    ...versionOption,
+    ...confirmOption,
+    ...changeOptions,
+  },
+  examples: [{ line: "holdfast lists delete chat/ada messages -y", help: "delete a list" }],
+  async run({ args: [object = "", name = ""], options, out, environment }) {
+    const address = objectAddress(object);
+    const version = expectedVersion(options["expect-version"]);
+    const { lists } = connectTo(options, environment).admin;
+    if (!options.yes && !(await out.confirm(`Delete the list "${name}" of ${object}?`)))
+      return ExitCode.failed;
+    return reportChange(
+      address,
+      await lists.delete({ ...address, name, scope: options.scope }, version),
+      out,
+    );
+  },
+});

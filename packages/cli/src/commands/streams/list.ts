@@ -1,0 +1,35 @@
+import { formatDuration, shownBytes, type StreamInfo } from "@holdfast/protocol";
+
+import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import type { ItemColumn } from "../../output/output.ts";
+import { relativeTime } from "../../output/time.ts";
+import { connectTo } from "../../shared/connect-to.ts";
+import { limitOptions, showRows } from "../../shared/show-rows.ts";
+
+export const list: Command = defineCommand({
+  args: [],
+  options: {
+    prefix: { type: "string", value: "TEXT", help: "only streams whose name has this prefix" },
+    scope: { type: "string", value: "SCOPE", help: "only streams in this scope; default all scopes" },
+    ...limitOptions,
+    ...connectionOptions,
+  },
+  examples: [{ line: "holdfast streams list --prefix build/", help: "list the build logs and their sizes" }],
+  async run({ options, out, environment }) {
+    const { streams } = connectTo(options, environment).admin;
+    const columns: ReadonlyArray<ItemColumn<StreamInfo>> = [
+      ["NAME", ({ name }) => name, "shrinks"],
+      ["SCOPE", ({ scope }) => scope],
+      ["ENTRIES", ({ entries }) => entries, "right"],
+      ["SIZE", ({ bytes }) => shownBytes(bytes), "right"],
+      ["WRITERS", ({ writers }) => writers, "right"],
+      ["WRITTEN", ({ writtenAt }) => relativeTime(writtenAt, out.now)],
+      [
+        "RETENTION",
+        ({ retentionMs }) => (retentionMs === undefined ? "default" : formatDuration(retentionMs)),
+      ],
+    ];
+    const found = streams.each({ prefix: options.prefix, scope: options.scope });
+    await showRows(out, found, options, { columns, empty: "No streams found." });
+  },
+});

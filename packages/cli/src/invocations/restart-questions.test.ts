@@ -1,0 +1,77 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { questionLines } from "./restart-questions.ts";
+
+const question = (name, more = {}) => ({
+  invocationId: "inv_1",
+  commandIndex: 2,
+  name,
+  kind: "after-failure",
+  reason: `step \`${name}\` followed the failure`,
+  answers: ["keep", "rerun"],
+  count: 1,
+  ...more,
+});
+
+function commandsFor(questions, options = {}, args = ["inv_1"]) {
+  const command = { name: "invocations restart", args, options };
+  return questionLines(questions, { command })
+    .filter((line) => line.startsWith("  holdfast"))
+    .map((line) => line.slice("  holdfast invocations restart ".length));
+}
+
+test("a question shows what each answer means, and a command for each answer", () => {
+  const options = { from: "failed", yes: true, repeat: false, keep: [], patch: undefined };
+  const command = { name: "invocations restart", args: ["inv_1"], options };
+  assert.deepEqual(questionLines([question("notify")], { command, id: "inv_1" }), [
+    "",
+    "Step `notify` followed the failure (command 2)",
+    "  --keep notify   It was regular work, and is not repeated.",
+    "  --rerun notify  It handled the error, and runs if the handler reaches it again.",
+    "",
+    "Add one option for each question to the command.",
+    "With the first option:",
+    "  holdfast invocations restart inv_1 --from failed --yes --keep notify",
+    "With the second option:",
+    "  holdfast invocations restart inv_1 --from failed --yes --rerun notify",
+  ]);
+});
+
+test("step names are quoted for the shell and for the option parser", () => {
+  for (const [name, option] of [
+    ["pay $HOME's `bill`", "--keep 'pay $HOME'\\''s `bill`'"],
+    ["-x", "--keep=-x"],
+    ["17", `--keep '"17"'`],
+    ["", `--keep '""'`],
+    ['"a"', String.raw`--keep '"\"a\""'`],
+    ["a\nb", String.raw`--keep '"a\nb"'`],
+  ])
+    assert.equal(commandsFor([question(name)])[0], `inv_1 ${option}`);
+});
+
+test("the alternative to keeping changed state is to reread it, once for all names", () => {
+  const state = { kind: "state-changed", answers: ["keep", "reread-state"] };
+  assert.deepEqual(commandsFor([question("a", state), question("b", state)]), [
+    "inv_1 --keep a --keep b",
+    "inv_1 --reread-state",
+  ]);
+});
+
+test("a command never gives two answers for one name", () => {
+  const forced = question("a", { kind: "cannot-keep", answers: ["rerun"] });
+  assert.deepEqual(commandsFor([question("a"), forced], { keep: ["a", "b"] }), ["inv_1 --keep b --rerun a"]);
+});
+
+test("a command hides the password of an address, and protects an argument that starts with a hyphen", () => {
+  const [command] = commandsFor([question("a")], { "admin-url": "http://ada:secret@localhost:1" }, ["-shop"]);
+  assert.doesNotMatch(command, /secret/);
+  assert.match(command, / --keep a -- -shop$/);
+});
+
+test("a long list is truncated, and names the option that answers the rest", () => {
+  const many = Array.from({ length: 30 }, (_, index) => question(`pay ${index}`));
+  const text = questionLines(many, {}).join("\n");
+  assert.doesNotMatch(text, /pay 10/);
+  assert.match(text, /--others keep or --others rerun/);
+});

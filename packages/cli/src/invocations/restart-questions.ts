@@ -1,0 +1,100 @@
+/** Shows the open questions of restarts, with the options and commands that answer them. */
+import {
+  answerMeaning,
+  capitalized,
+  counted,
+  shellWord,
+  withShownAddresses,
+  type RestartAnswer,
+  type RestartQuestion,
+  type RestartQuestionCount,
+} from "@holdfast/protocol";
+
+import type { ParsedLine } from "../command.ts";
+import { readStepName, stepArgument } from "./action-options.ts";
+
+const SHOWN_MAX = 10;
+
+/** The command that the operator entered. `name` is its path, such as "invocations restart". */
+export type CommandLine = ParsedLine & { readonly name: string };
+
+export type QuestionsView = {
+  /** If absent, only the options are shown. */
+  readonly command?: CommandLine | undefined;
+  /** The invocation, if only one is restarted. */
+  readonly id?: string;
+  /** True if the server has more questions than it listed. */
+  readonly hasMore?: boolean;
+};
+
+export function questionLines(
+  questions: readonly RestartQuestionCount[],
+  { command, id, hasMore = false }: QuestionsView,
+): string[] {
+  const shown = questions.slice(0, SHOWN_MAX);
+  const lines = shown.flatMap((question) => {
+    const { name, kind, reason, answers } = question;
+    const options = answers.map((answer) => answerOption(answer, name));
+    const width = Math.max(...options.map(({ length }) => length));
+    return [
+      "",
+      `${capitalized(reason)} (${locationOf(question, id)})`,
+      ...answers.map((answer, at) => `  ${options[at]?.padEnd(width)}  ${answerMeaning(kind, answer)}`),
+    ];
+  });
+  if (hasMore || questions.length > shown.length)
+    lines.push(
+      "",
+      "There are more questions, and --json lists up to 100. --others keep or --others rerun answers all remaining questions, except those about state, inputs and UUIDs.",
+    );
+  if (command === undefined)
+    return [...lines, "", "Restart the rejected invocations by ID, with one option for each question."];
+  return [...lines, "", "Add one option for each question to the command.", ...commandLines(command, shown)];
+}
+
+function locationOf({ invocationId, commandIndex, count }: RestartQuestionCount, id?: string): string {
+  const command = `command ${commandIndex}${invocationId === id ? "" : ` of ${invocationId}`}`;
+  return count === 1 ? command : `${counted(count, "time")}, first at ${command}`;
+}
+
+/** Returns one command with the first answer to every question, and one with the last. */
+function commandLines(command: CommandLine, questions: readonly RestartQuestion[]): string[] {
+  const [first, last] = [answeredCommand(command, questions, 0), answeredCommand(command, questions, -1)];
+  if (first === last) return ["If that is safe, run:", `  ${first}`];
+  const each = questions.length > 1 ? " for every question" : "";
+  return [`With the first option${each}:`, `  ${first}`, `With the second option${each}:`, `  ${last}`];
+}
+
+function answeredCommand(
+  { name: path, args, options }: CommandLine,
+  questions: readonly RestartQuestion[],
+  position: number,
+): string {
+  // A name has one answer, so a question that allows only one answer overrides the others of its name.
+  const chosen = new Map<string, RestartAnswer>();
+  for (const { name, answers } of questions) {
+    const answer = answers.at(position);
+    if (answer !== undefined && (answers.length === 1 || !chosen.has(name))) chosen.set(name, answer);
+  }
+  const given = Object.entries(options).flatMap(([option, value = false]) => {
+    if (typeof value === "boolean") return value ? `--${option}` : [];
+    const isChoice = option === "keep" || option === "rerun";
+    return [value]
+      .flat()
+      .filter((text) => !(isChoice && chosen.has(readStepName(text))))
+      .map((text) => optionText(option, option.endsWith("-url") ? withShownAddresses(text) : text));
+  });
+  const added = [...chosen].map(([name, answer]) => answerOption(answer, name));
+  const flags = [...new Set([...given, ...added])];
+  const words = args.map(shellWord);
+  const rest = args.some((arg) => arg.startsWith("-")) ? [...flags, "--", ...words] : [...words, ...flags];
+  return ["holdfast", path, ...rest].join(" ");
+}
+
+function answerOption(answer: RestartAnswer, name: string): string {
+  return answer === "reread-state" ? "--reread-state" : optionText(answer, stepArgument(name));
+}
+
+function optionText(option: string, value: string): string {
+  return `--${option}${value.startsWith("-") ? "=" : " "}${shellWord(value)}`;
+}

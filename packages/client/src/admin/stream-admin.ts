@@ -1,0 +1,101 @@
+import {
+  STREAMS_PER_DELETE_MAX,
+  type DeleteStreamsResponse,
+  type ListFilter,
+  type ListInfo,
+  type ListItem,
+  type Page,
+  type StateChangeResponse,
+  type StreamFilter,
+  type StreamInfo,
+  type StreamName,
+} from "@holdfast/protocol";
+
+import type { Transport } from "../transport.ts";
+
+type Paging = { readonly limit?: number | undefined; readonly cursor?: string | undefined };
+type ListAddress = Pick<ListInfo, "service" | "key" | "name"> & { readonly scope?: string | undefined };
+
+/** Lists and deletes streams. */
+export class StreamAdmin {
+  readonly #transport: Transport;
+
+  constructor(transport: Transport) {
+    this.#transport = transport;
+  }
+
+  /** Returns one page of streams, ordered by scope and name. A page can be empty and still have a `nextCursor`. */
+  list(filter: StreamFilter & Paging = {}): Promise<Page<StreamInfo>> {
+    return this.#transport.json(["streams"], { query: { ...filter } });
+  }
+
+  /** Yields all matching streams. */
+  each(filter: StreamFilter = {}): AsyncGenerator<StreamInfo, void, undefined> {
+    return allItems((cursor) => this.list({ ...filter, cursor }));
+  }
+
+  /**
+   * Deletes all entries of the streams. A stream that does not exist is skipped, so a failed call can be repeated.
+   *
+   * @example await admin.streams.delete(await Array.fromAsync(admin.streams.each({ prefix: "build/" })));
+   */
+  async delete(streams: readonly StreamName[]): Promise<DeleteStreamsResponse> {
+    const total = { deleted: 0, writers: 0 };
+    for (let at = 0; at < streams.length; at += STREAMS_PER_DELETE_MAX) {
+      const names = streams
+        .slice(at, at + STREAMS_PER_DELETE_MAX)
+        .map(({ name, scope }) => ({ name, scope }));
+      const path = ["streams", "bulk-delete"];
+      const response = await this.#transport.exchange<DeleteStreamsResponse>("POST", path, {
+        streams: names,
+      });
+      total.deleted += response.deleted;
+      total.writers += response.writers;
+    }
+    return total;
+  }
+}
+
+/** Finds, reads and deletes the lists of objects and workflows. */
+export class ListAdmin {
+  readonly #transport: Transport;
+
+  constructor(transport: Transport) {
+    this.#transport = transport;
+  }
+
+  /** Returns the lists of up to `limit` keys. A page can be empty and still have a `nextCursor`. */
+  list(filter: ListFilter & Paging = {}): Promise<Page<ListInfo>> {
+    return this.#transport.json(["lists"], { query: { ...filter } });
+  }
+
+  /** Yields all matching lists. */
+  each(filter: ListFilter = {}): AsyncGenerator<ListInfo, void, undefined> {
+    return allItems((cursor) => this.list({ ...filter, cursor }));
+  }
+
+  /** Returns one page of a list's items, oldest first. The cursor is the index of the page's first item. */
+  items({ service, key, name, scope }: ListAddress, paging: Paging = {}): Promise<Page<ListItem>> {
+    return this.#transport.json(["services", service, "lists", key], { query: { name, scope, ...paging } });
+  }
+
+  /** Deletes one list, and keeps the rest of the key's state. */
+  delete(
+    { service, key, name, scope }: ListAddress,
+    { expectedVersion }: { readonly expectedVersion?: number } = {},
+  ): Promise<StateChangeResponse> {
+    const query = { name, scope, expectedVersion };
+    return this.#transport.json(["services", service, "lists", key], { method: "DELETE", query });
+  }
+}
+
+async function* allItems<Item>(
+  read: (cursor: string | undefined) => Promise<Page<Item>>,
+): AsyncGenerator<Item, void, undefined> {
+  let cursor: string | undefined;
+  do {
+    const page = await read(cursor);
+    yield* page.items;
+    cursor = page.nextCursor;
+  } while (cursor !== undefined);
+}

@@ -1,0 +1,107 @@
+/** Lists the retained events, delivers them to subscribers that have not received them, and deletes them. */
+import type { EventInfo, ServiceInfo } from "@holdfast/client";
+import { counted } from "@holdfast/protocol";
+import { Name, type Place } from "@holdfast/ui";
+import type { JSX } from "preact";
+
+import { useSession } from "../frame/session.ts";
+import { useAnswer } from "../frame/use-answer.ts";
+import { Moment } from "../parts/names.tsx";
+import { StoredValue } from "../parts/stored-value.tsx";
+import { DataPage, InScope, optionWords, type Change, type DataKind } from "./data-page.tsx";
+
+const EVENTS: Omit<DataKind<EventInfo>, "changesOf"> = {
+  title: "Events",
+  noun: "event",
+  section: "events",
+  icon: "bell",
+  origin: "An event appears here when the server accepts it, and stays until its retention period ends.",
+  filters: { name: "Name", key: "Key", id: "ID", scope: "Scope" },
+  switches: { missed: "Only missed events" },
+  cliWords: ({ name, missed, ...rest }) => [
+    ...(name === undefined ? [] : [name]),
+    ...(missed === "true" ? ["--missed"] : []),
+    ...optionWords(rest),
+  ],
+  read: (admin, { cursor, missed, ...filter }) =>
+    admin.events.list({ ...filter, missed: missed === "true" || undefined }, { cursor }),
+  keyOf: ({ name, scope, key, id, acceptedAt }) => JSON.stringify([scope, name, key, id, acceptedAt]),
+  show: (event, now) => (
+    <>
+      <strong>
+        <Name>{event.name}</Name>
+      </strong>
+      {event.key !== "" && (
+        <>
+          {" "}
+          for <Name>{event.key}</Name>
+        </>
+      )}
+      <InScope scope={event.scope} />
+      <span class="more">
+        <Moment at={event.acceptedAt} now={now} />, ID <Name>{event.id}</Name>,{" "}
+        <Name>{deliveryOf(event)}</Name>
+      </span>
+      <details>
+        <summary>Payload</summary>
+        <StoredValue label="Payload" value={event.value} />
+      </details>
+    </>
+  ),
+};
+
+export function EventsPage({ query }: { readonly query: Place["query"] }): JSX.Element {
+  const { admin } = useSession();
+  const { value: services = [] } = useAnswer(() => admin.services.list(), []);
+  const changesOf = (event: EventInfo): readonly Change[] => [
+    ...deliveriesOf(event, services),
+    deletionOf(event),
+  ];
+  return <DataPage kind={{ ...EVENTS, changesOf }} query={query} />;
+}
+
+function deliveryOf({ deliveredTo, missed }: EventInfo): string {
+  if (deliveredTo === undefined) return "recipients unknown";
+  if (deliveredTo.length > 0) return `delivered to ${deliveredTo.join(", ")}`;
+  return missed === true ? "missed, because its subscribers were gone" : "no subscribers";
+}
+
+/** An empty scope selects the events that have none, whereas a missing one would select all scopes. */
+function selectionOf({
+  name,
+  key,
+  id,
+  scope = "",
+}: EventInfo): Record<"name" | "key" | "id" | "scope", string> {
+  return { name, key, id, scope };
+}
+
+/** Offers the event to each current subscriber that is known not to have received it. */
+function deliveriesOf(event: EventInfo, services: readonly ServiceInfo[]): readonly Change[] {
+  const subscribers = services.flatMap(({ name: service, handlers }) =>
+    handlers.filter(({ on }) => on?.includes(event.name)).map(({ name }) => ({ service, handler: name })),
+  );
+  return subscribers
+    .filter(({ service, handler }) => event.deliveredTo?.includes(`${service}/${handler}`) === false)
+    .map((subscriber) => ({
+      button: `Deliver to ${subscriber.service}/${subscriber.handler}`,
+      title: "Deliver this event?",
+      text: "The handler runs with the event's payload. No other subscriber receives the event again.",
+      async perform(admin) {
+        const { delivered } = await admin.events.redeliver({ ...selectionOf(event), ...subscriber });
+        return `Delivered ${counted(delivered, "event")}.`;
+      },
+    }));
+}
+
+function deletionOf(event: EventInfo): Change {
+  return {
+    button: "Delete",
+    title: "Delete this event?",
+    text: "No later wait receives the event, and batches that have not started lose it. Invocations keep the payloads that they received.",
+    async perform(admin) {
+      const { deleted } = await admin.events.delete(selectionOf(event));
+      return `Deleted ${counted(deleted, "event")}.`;
+    },
+  };
+}

@@ -1,0 +1,76 @@
+/** Lists the lists of objects and workflows, shows their newest items, and deletes them. */
+import type { ListInfo } from "@holdfast/client";
+import { counted, shownBytes } from "@holdfast/protocol";
+import { errorText, linkTo, Name, type Place } from "@holdfast/ui";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+
+import { useSession } from "../frame/session.ts";
+import { useAnswer } from "../frame/use-answer.ts";
+import { StoredValue } from "../parts/stored-value.tsx";
+import { DataPage, InScope, optionWords, type DataKind } from "./data-page.tsx";
+
+const ITEMS_SHOWN = 10;
+
+const LISTS: DataKind<ListInfo> = {
+  title: "Lists",
+  noun: "list",
+  section: "lists",
+  icon: "queue",
+  origin: "A list appears here when a handler of an object or a workflow appends to it.",
+  filters: { service: "Service", prefix: "Key prefix", scope: "Scope" },
+  cliWords: ({ service, ...rest }) => [...(service === undefined ? [] : [service]), ...optionWords(rest)],
+  read: (admin, filter) => admin.lists.list(filter),
+  keyOf: ({ service, key, name, scope }) => JSON.stringify([scope, service, key, name]),
+  show: (list) => <List list={list} />,
+  changesOf: (list) => [
+    {
+      button: "Delete",
+      title: "Delete this list?",
+      text: `The list ${list.name} of ${list.service}/${list.key} is deleted permanently. The rest of the key's state is kept.`,
+      perform: (admin) => admin.lists.delete(list).then(() => "Deleted the list."),
+    },
+  ],
+};
+
+export function ListsPage({ query }: { readonly query: Place["query"] }): JSX.Element {
+  return <DataPage kind={LISTS} query={query} />;
+}
+
+function List({ list }: { readonly list: ListInfo }): JSX.Element {
+  const { service, key, scope, name, length, bytes } = list;
+  const [isOpen, setIsOpen] = useState(false);
+  return (
+    <>
+      <strong>
+        <Name>{name}</Name>
+      </strong>{" "}
+      of{" "}
+      <a href={linkTo(["objects", service, key], { scope })}>
+        <Name>{`${service}/${key}`}</Name>
+      </a>
+      <InScope scope={scope} />
+      <span class="more">
+        {counted(length, "item")}, {shownBytes(bytes)}
+      </span>
+      <details onToggle={({ currentTarget }) => setIsOpen(currentTarget.open)}>
+        <summary>Newest items</summary>
+        {isOpen && <NewestItems list={list} />}
+      </details>
+    </>
+  );
+}
+
+function NewestItems({ list }: { readonly list: ListInfo }): JSX.Element {
+  const { admin } = useSession();
+  const paging = { cursor: String(Math.max(0, list.length - ITEMS_SHOWN)), limit: ITEMS_SHOWN };
+  const { value, error } = useAnswer(() => admin.lists.items(list, paging), [list.length]);
+  return (
+    <>
+      {error !== undefined && <p class="problem">{errorText(error)}</p>}
+      {value?.items.map((item) => (
+        <StoredValue key={item.index} label={`Item ${item.index}`} value={item.value} />
+      ))}
+    </>
+  );
+}

@@ -1,0 +1,79 @@
+/** Lets an operator record what a step, call or send of a completed invocation really did. */
+import type { JournalEntryInfo } from "@holdfast/client";
+import { KNOWN_OUTCOMES, outcomeText, type KnownOutcome } from "@holdfast/protocol";
+import { errorText, Question } from "@holdfast/ui";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+
+import { useSession, withReason } from "../frame/session.ts";
+import { jsonOf } from "./actions.tsx";
+
+type RecordOutcomeProps = {
+  readonly id: string;
+  readonly step: JournalEntryInfo;
+  readonly onDone: () => void;
+};
+
+export function RecordOutcome({ id, step, onDone }: RecordOutcomeProps): JSX.Element | null {
+  const { type, commandIndex = 0 } = step;
+  const { admin } = useSession();
+  const choices: readonly KnownOutcome[] = type === "Run" ? KNOWN_OUTCOMES : ["undone"];
+  const [isOpen, setIsOpen] = useState(false);
+  const [outcome, setOutcome] = useState<KnownOutcome>();
+  const [text, setText] = useState("");
+  const [message, setMessage] = useState("");
+  if (step.outcome === undefined && type !== "Call" && type !== "OneWayCall") return null;
+
+  const record = async (reason = ""): Promise<void> => {
+    try {
+      const value = outcome === "done" && text !== "" && { value: jsonOf(text) };
+      const request = { step: commandIndex, ...(outcome && { outcome }), ...value };
+      await withReason(admin, reason).invocations.act(id, "record-outcome", request);
+      setMessage("Outcome recorded.");
+      onDone();
+    } catch (error) {
+      setMessage(errorText(error));
+    }
+  };
+  return (
+    <div class="actions">
+      <button onClick={() => setIsOpen(true)}>Record outcome…</button>
+      <span role="status">{message}</span>
+      {isOpen && (
+        <Question
+          title="What really happened?"
+          yes="Record outcome"
+          no="Cancel"
+          takesReason
+          isPossible={outcome !== undefined}
+          onYes={(reason) => void record(reason)}
+          onEnd={() => setIsOpen(false)}
+        >
+          <p>A restart keeps a step that is done, and runs any other step again.</p>
+          <div class="value-form">
+            <fieldset class="choices">
+              <legend>Outcome</legend>
+              {choices.map((each) => (
+                <label key={each}>
+                  <input
+                    type="radio"
+                    name="outcome"
+                    checked={each === outcome}
+                    onChange={() => setOutcome(each)}
+                  />
+                  {outcomeText({ outcome: each })}
+                </label>
+              ))}
+            </fieldset>
+          </div>
+          {outcome === "done" && (
+            <label class="why-field">
+              Result (JSON, optional)
+              <input value={text} onInput={({ currentTarget }) => setText(currentTarget.value)} />
+            </label>
+          )}
+        </Question>
+      )}
+    </div>
+  );
+}

@@ -1,0 +1,35 @@
+/**
+ * Passes the signals and awakeable results that an aborted restart accepted on to the next restart. That restart copies the
+ * journal of the original, which does not contain them.
+ */
+import { decodeMessage, MessageType, type SignalNotification } from "@holdfast/protocol";
+
+import type { Invocation, JournalEntry } from "../rows.ts";
+import { isCancel } from "../rules/cancel-signal.ts";
+import { setExtras, type Fold } from "../rules/fold.ts";
+import { isAbortedRestart, restartOf } from "../rules/identity.ts";
+import { sendSignal } from "./signal.ts";
+
+export function isSignal(entry: JournalEntry): boolean {
+  return entry.type === MessageType.Signal && !isCancel(entry);
+}
+
+/** Call after the last copied entry, if the restart can still be aborted or already has been. */
+export function markEndOfCopy(row: Invocation): void {
+  if (row.extras?.ownSignalsFrom === undefined) setExtras(row, { ownSignalsFrom: row.journalLength });
+}
+
+/** Call before `row` is recorded as the latest restart of `original`. */
+export function takeOverSignals(fold: Fold, original: Readonly<Invocation>, row: Readonly<Invocation>): void {
+  const { tables } = fold;
+  const aborted = tables.invocations.get(restartOf(original) ?? "");
+  if (aborted === undefined || !isAbortedRestart(aborted) || row.inherited?.takesSignals !== true) return;
+  for (let at = aborted.extras?.ownSignalsFrom ?? Infinity; at < aborted.journalLength;) {
+    const { first, entries } = tables.journalPart(aborted, at);
+    for (const { type, body, cause } of entries.slice(at - first).filter(isSignal)) {
+      const { index, signalName: name, result } = decodeMessage(type, body) as SignalNotification;
+      sendSignal(fold, { id: row.id, index, name }, result, cause);
+    }
+    at = first + entries.length;
+  }
+}

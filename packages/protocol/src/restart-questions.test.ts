@@ -1,0 +1,38 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { HoldfastError } from "./errors.ts";
+import { answerMeaning, groupQuestions, restartQuestionsOf } from "./restart-questions.ts";
+
+const notify = { invocationId: "inv_1", commandIndex: 2, name: "notify", kind: "after-failure" };
+
+test("questions are grouped by name and kind, and the first one is the example", () => {
+  const later = { ...notify, invocationId: "inv_2", count: 4 };
+  const other = { ...notify, kind: "old-value" };
+  assert.deepEqual(groupQuestions([notify, other, later]), [
+    { ...notify, count: 5 },
+    { ...other, count: 1 },
+  ]);
+});
+
+test("the number of groups is limited, and the existing groups still count", () => {
+  const many = Array.from({ length: 150 }, (_, index) => ({ ...notify, name: `pay ${index}` }));
+  const groups = groupQuestions([...many, ...many]);
+  assert.deepEqual([groups.length, groups[99].count], [100, 2]);
+});
+
+test("only a restart-unsafe error has questions", () => {
+  const details = { questions: [notify] };
+  assert.deepEqual(restartQuestionsOf(new HoldfastError("restart-unsafe", details)), [notify]);
+  for (const error of [
+    new HoldfastError("restart-unsafe"),
+    new HoldfastError("not-found", details),
+    null,
+    "x",
+  ])
+    assert.deepEqual(restartQuestionsOf(error), []);
+});
+
+test("a question of an unknown kind still has meanings", () => {
+  assert.equal(answerMeaning("newer", "rerun"), "It runs again.");
+});

@@ -1,0 +1,57 @@
+/** Reads, groups and describes the questions of restarts, for the server, the CLI and the console. */
+import type { RestartQuestion, RestartQuestionCount } from "./admin/actions.ts";
+
+export type RestartAnswer = RestartQuestion["answers"][number];
+
+const GROUPS_MAX = 100;
+
+export const REREAD_STATE_MEANING =
+  "The kept results do not depend on the changed state. The handler reads the current values.";
+
+type Meanings = { readonly keep?: string; readonly rerun?: string };
+
+const MEANINGS: Readonly<Record<RestartQuestion["kind"], Meanings>> = {
+  "after-failure": {
+    keep: "It was regular work, and is not repeated.",
+    rerun: "It handled the error, and runs if the handler reaches it again.",
+  },
+  reversed: { keep: "No earlier step was reversed." },
+  "undo-unknown": { keep: "The step is still in effect.", rerun: "The step was undone, and runs again." },
+  "at-most-once": { keep: "It stays failed.", rerun: "It runs again, although it may have taken effect." },
+  "old-value": { keep: "The old value stands.", rerun: "It runs again with the new value." },
+  "old-signal": { keep: "It still applies.", rerun: "The handler waits for a new signal." },
+  "state-changed": { keep: "The handler uses the old value, and can overwrite the change." },
+  "state-write": { keep: "The write is not applied again.", rerun: "The write is applied." },
+  "cannot-keep": {},
+  "changed-input": { keep: "Its input stays the same. Otherwise, it runs again." },
+  "same-uuid": { rerun: "It does not use UUIDs as idempotency keys, and runs again." },
+  undone: { keep: "Its result is kept, although it was undone." },
+};
+
+/** Returns what the operator states with an answer. `kind` can be unknown, because the server can be newer. */
+export function answerMeaning(kind: RestartQuestion["kind"], answer: RestartAnswer): string {
+  if (answer === "reread-state") return REREAD_STATE_MEANING;
+  const meanings = MEANINGS[kind] as Meanings | undefined;
+  return meanings?.[answer] ?? (answer === "keep" ? "Its result is kept." : "It runs again.");
+}
+
+/** Returns the open questions of a rejected restart. Returns an empty list for any other error. */
+export function restartQuestionsOf(error: unknown): readonly RestartQuestion[] {
+  const { code, details } = (error ?? {}) as { code?: unknown; details?: { questions?: unknown } };
+  const questions = code === "restart-unsafe" ? details?.questions : undefined;
+  return Array.isArray(questions) ? (questions as readonly RestartQuestion[]) : [];
+}
+
+/** Merges questions of the same name and kind, and keeps the first 100 groups. A question without a count counts as one. */
+export function groupQuestions(
+  questions: ReadonlyArray<RestartQuestion & { readonly count?: number }>,
+): RestartQuestionCount[] {
+  const groups = new Map<string, RestartQuestionCount>();
+  for (const question of questions) {
+    const key = `${question.kind} ${question.name}`;
+    const group = groups.get(key);
+    if (group !== undefined || groups.size < GROUPS_MAX)
+      groups.set(key, { ...(group ?? question), count: (group?.count ?? 0) + (question.count ?? 1) });
+  }
+  return [...groups.values()];
+}

@@ -1,0 +1,45 @@
+/** The retained events and the lists that a look-ahead can read. */
+import type { RequestEventCommand } from "./extension-messages.ts";
+
+/** Identifies the event that a wait receives. */
+export type EventQuery = Pick<RequestEventCommand, "event" | "key" | "scope" | "after" | "lookBackMs">;
+
+/** `received` is the encoded `ReceivedEvent`. It is absent if the wait would stay pending. */
+export type EventLookup = EventQuery & { readonly received?: Uint8Array };
+
+/** `items` are the newest items of the list, which may be fewer than `length`. */
+export type ListTail = {
+  readonly name: string;
+  readonly length: number;
+  readonly items: readonly Uint8Array[];
+};
+
+/** An older server sends neither field. */
+export type RetainedData = {
+  /**
+   * Only a replay reveals which events a handler waits for. The SDK therefore reports the queries that are missing here in
+   * `Outlook.eventQueries`, and the check is repeated with their results.
+   */
+  readonly events?: readonly EventLookup[];
+  /** All lists of the invocation's key. */
+  readonly lists?: readonly ListTail[];
+};
+
+/** The maximum number of times that one replay check is repeated with more events. */
+export const EVENT_ROUNDS_MAX = 8;
+
+export function eventQueryOf({ event, key, scope, after, lookBackMs }: EventQuery): EventQuery {
+  return { event, key, scope, after, lookBackMs };
+}
+
+export function eventQueryKey(query: EventQuery): string {
+  return JSON.stringify(eventQueryOf(query));
+}
+
+export function isEventQuery(value: unknown): value is EventQuery {
+  const { event, key, scope, after, lookBackMs } = { ...(value as object) } as Record<string, unknown>;
+  return (
+    [event, key, scope].every((text) => typeof text === "string") &&
+    [after, lookBackMs].every((number) => typeof number === "number" && number >= 0)
+  );
+}

@@ -1,0 +1,65 @@
+/** What is known about the effect of a step. See docs/reference/restarts.md. */
+import type { Failure } from "./message.ts";
+
+export type StepOutcome = "no-effect" | "unknown" | "done" | "undone";
+/** The outcomes that an operator can record. The position of an outcome is its stored code, so only append to this list. */
+export const KNOWN_OUTCOMES = ["no-effect", "done", "undone"] as const;
+export type KnownOutcome = (typeof KNOWN_OUTCOMES)[number];
+export type FailedStepOutcome = Extract<StepOutcome, "no-effect" | "unknown">;
+
+/** The key of a failed step's metadata that contains its `FailedStepOutcome`. */
+export const OUTCOME_KEY = "holdfast.outcome";
+/**
+ * The key of a failed step's metadata that is present if the step must be undone: it may have timed out, it lost a race, or its
+ * outcome is unknown and it has `undoIfUnknown`. Older SDKs read the same key, so they replay the same undo steps.
+ */
+export const ABORTED_KEY = "holdfast.may-have-happened";
+/** The key of a failed invocation's metadata that names a step whose outcome is unknown, and whose undo did not run. */
+export const SKIPPED_UNDO_KEY = "holdfast.skipped-undo";
+/** The error code after which a transaction takes a new ticket. */
+export const TICKET_USED_CODE = "transaction-ticket-used";
+/** The message of that error. Older SDKs compare it on replay, so it must never change. */
+export const TICKET_USED = "the ticket of this transaction is used up, so it takes a new one";
+
+function metadataValue({ metadata }: Failure, key: string): string | undefined {
+  return metadata?.find(([other]) => other === key)?.[1];
+}
+
+/** Returns false for older SDKs and Restate's SDKs. Their failures do not show whether an earlier execution was interrupted. */
+export function hasRecordedOutcome(failure: Failure): boolean {
+  return metadataValue(failure, OUTCOME_KEY) !== undefined;
+}
+
+export function outcomeOfFailure(failure: Failure): FailedStepOutcome {
+  const recorded = metadataValue(failure, OUTCOME_KEY);
+  if (recorded !== undefined) return recorded === "no-effect" ? recorded : "unknown";
+  // Only Holdfast's SDKs record the name of the error.
+  const name = metadataValue(failure, "holdfast.name");
+  const isRetried = name === "StepExhausted" || metadataValue(failure, "holdfast.retried") !== undefined;
+  return name === undefined || isRetried || wasAborted(failure) ? "unknown" : "no-effect";
+}
+
+export function wasAborted(failure: Failure): boolean {
+  return metadataValue(failure, ABORTED_KEY) !== undefined;
+}
+
+/** Returns true if a transaction failed only because it needs a new ticket. Older SDKs recorded no error code. */
+export function isTicketUsed(failure: Failure): boolean {
+  return hasRecordedOutcome(failure)
+    ? metadataValue(failure, "holdfast.code") === TICKET_USED_CODE
+    : failure.message === TICKET_USED;
+}
+
+/** Returns the names of the steps that may have taken effect, and were not undone because they lack `undoIfUnknown`. */
+export function skippedUndosOf({ metadata = [] }: Pick<Failure, "metadata">): string[] {
+  return metadata.filter(([key]) => key === SKIPPED_UNDO_KEY).map(([, name]) => name);
+}
+
+/** Formats the outcome of a journal entry, such as "no effect" or "done (recorded by an operator)". */
+export function outcomeText(entry: {
+  readonly outcome?: StepOutcome;
+  readonly isOutcomeRecorded?: true;
+}): string {
+  const { outcome = "", isOutcomeRecorded = false } = entry;
+  return outcome.replace("-", " ") + (isOutcomeRecorded ? " (recorded by an operator)" : "");
+}

@@ -1,0 +1,47 @@
+/** Validates the options of `ctx.run`, and converts them to the options of a step. */
+import type { StepRole } from "@holdfast/protocol";
+
+import type { RunOptions } from "../context.ts";
+import { RUN_OPTIONS } from "../definition/option-names.ts";
+import { requireFlag } from "../definition/options.ts";
+import { requireSchema } from "../definition/require-schema.ts";
+import { UsageError } from "../errors.ts";
+import { checkOptionNames } from "../replay/option-warnings.ts";
+import type { Session } from "../replay/session.ts";
+import type { StepOptions } from "../replay/step-options.ts";
+import { stepOptionsFrom } from "./arguments.ts";
+import type { CheckedWaits } from "./checked-waits.ts";
+import { withRecordedDurations } from "./recorded-durations.ts";
+
+export function runOptionsFrom(
+  session: Session,
+  name: string,
+  given: RunOptions<unknown>,
+  checks: () => CheckedWaits,
+): StepOptions {
+  checkOptionNames(session, given, RUN_OPTIONS, "ctx.run");
+  const checked = stepOptionsFrom(withRecordedDurations(session, given));
+  const role = roleFrom(checked);
+  const { lostEntries, isTrial } = session.start;
+  if (role === "at-most-once" && lostEntries === undefined && isTrial !== true && !session.peekRecorded())
+    throw new UsageError(
+      "atMostOnce requires a newer server. This server does not report interrupted attempts.",
+    );
+  const options = { ...(session.stepInterceptors?.wrapUndo(name, checked) ?? checked), role };
+  const { output } = checked;
+  if (output === undefined) return options;
+  requireSchema(output, `output of ctx.run(${JSON.stringify(name)})`);
+  return { ...options, readerOf: (place, id) => checks().step(name, id, place, output) };
+}
+
+/** Returns the role that the options of `ctx.run` declare. */
+function roleFrom({ repeatable, atMostOnce, retry, undoIfUnknown }: RunOptions<unknown>): StepRole {
+  requireFlag(repeatable, "repeatable");
+  requireFlag(atMostOnce, "atMostOnce");
+  requireFlag(undoIfUnknown, "undoIfUnknown");
+  if (atMostOnce !== true) return repeatable === true ? "repeatable" : "step";
+  if (retry === undefined && repeatable !== true) return "at-most-once";
+  throw new UsageError(
+    `atMostOnce cannot be combined with ${retry === undefined ? "repeatable" : "retry"}, because the step never runs again. Remove one of the options.`,
+  );
+}

@@ -1,0 +1,110 @@
+/** Finds the step for which an operator records an outcome, and checks that the step can have that outcome. */
+
+import {
+  refuseOutcomes,
+  type ActionRecords,
+  type Invocation,
+  type Tables,
+  type Work,
+} from "@holdfast/engine";
+import {
+  HoldfastError,
+  KNOWN_OUTCOMES,
+  MessageType,
+  type KnownOutcome,
+  type Result,
+} from "@holdfast/protocol";
+
+import { listed } from "../../base/shown-length.ts";
+import { encodedValueOf } from "../../bodies/json-inspection.ts";
+import { required } from "../../http/json-request.ts";
+import { refusalOf } from "../../ingress/outcome.ts";
+import { checkLargeNumbers } from "../large-numbers.ts";
+import { readHistory } from "../restart/history.ts";
+import type { Step } from "../restart/step.ts";
+import type { ActionRequest } from "./action-request.ts";
+import { checkEncryption, namesOf } from "./complete-step.ts";
+
+/** The limit on all recorded results of one invocation. They are part of its row, which is decoded as a whole. */
+const VALUES_BYTES_MAX = 1024 * 1024;
+
+export function* prepareRecordOutcome(
+  tables: Tables,
+  id: string,
+  request: ActionRequest,
+): Work<{ readonly record: ActionRecords["record-outcome"]; readonly reason: string }> {
+  const outcome = required(request.outcome, "outcome");
+  const known = tables.invocations.get(id);
+  if (known === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
+  const refusal = refuseOutcomes(tables, known);
+  if (refusal !== undefined) throw refusalOf(refusal, { invocationId: id });
+
+  const { row, steps } = yield* readHistory(tables, known);
+  const step = findStep(steps, required(request.step, "step"));
+  const allowed = recordableOutcomes(step);
+  if (allowed.length === 0)
+    throw notRecordable(`command ${step.index} is not a call, a send or a step of the handler`);
+  if (!allowed.includes(outcome))
+    throw notRecordable(`${namesOf([step])} can only be recorded as ${allowed.join(" or ")}`);
+  const result = resultOf(tables, row, steps, step, request);
+  return {
+    record: { kind: "record-outcome", id, command: step.index, outcome, result },
+    reason: `the outcome of ${namesOf([step])} is ${outcome}`,
+  };
+}
+
+export function recordableOutcomes({ command, role }: Step): readonly KnownOutcome[] {
+  if (command.type === MessageType.Call || command.type === MessageType.OneWayCall) return ["undone"];
+  if (role === undefined || role === "clock" || role === "ticket" || role === "undo-ticket") return [];
+  return role === "undo" ? ["no-effect", "done"] : KNOWN_OUTCOMES;
+}
+
+function findStep(steps: readonly Step[], wanted: string | number): Step {
+  if (typeof wanted === "number") {
+    const step = steps[wanted];
+    if (step === undefined) throw notRecordable(`command ${wanted} is not a step of the journal`);
+    return step;
+  }
+  const named = steps.filter((step) => hasName(step, wanted));
+  // A transaction whose ticket was used up did not run, and is followed by another step with the same name.
+  const candidates = named.filter(
+    (step) => recordableOutcomes(step).length > 0 && step.failure?.isTicketUsed !== true,
+  );
+  if (candidates.length > 1)
+    throw notRecordable(`the name is ambiguous, so specify the command number of ${namesOf(candidates)}`);
+  const step = candidates[0] ?? named[0];
+  if (step === undefined) throw notRecordable(`the journal has no step \`${listed(wanted)}\``);
+  return step;
+}
+
+function hasName({ command }: Step, name: string): boolean {
+  if (command.name === name) return true;
+  if (command.type !== MessageType.Call && command.type !== MessageType.OneWayCall) return false;
+  const { service, key, handler } = command;
+  return name === `${service}/${handler}` || name === `${service}/${key}/${handler}`;
+}
+
+function resultOf(
+  tables: Tables,
+  row: Readonly<Invocation>,
+  steps: readonly Step[],
+  step: Step,
+  request: ActionRequest,
+): Result {
+  if (request.value === undefined) return { kind: "void" };
+  if (request.outcome !== "done") throw notRecordable("only a step that is done can have a value");
+  if (step.command.type !== MessageType.Run || step.role === "undo")
+    throw notRecordable(`${namesOf([step])} has no result, so it cannot have a value`);
+  const { json: value, oversized } = encodedValueOf(request.value);
+  checkLargeNumbers(tables, row.target.service, oversized);
+  let limit = VALUES_BYTES_MAX;
+  for (const other of steps) if (other !== step) limit -= other.recordedValue?.length ?? 0;
+  if (value.length > limit)
+    throw notRecordable(`the value has ${value.length} bytes, and the limit is ${Math.max(0, limit)} bytes`);
+  if (request.unencrypted !== true) checkEncryption(row, steps, step.command, value);
+  return { kind: "value", value };
+}
+
+function notRecordable(reason: string): HoldfastError {
+  return new HoldfastError("outcome-not-recordable", { reason });
+}

@@ -1,0 +1,67 @@
+/** Names what a restart may get wrong although it follows the rules. A warning never changes the plan. */
+import type { Inheritance, RestartRecord } from "@holdfast/engine";
+import { MessageType } from "@holdfast/protocol";
+
+import type { Decisions } from "./fates.ts";
+import { failureOf, type History } from "./history.ts";
+import type { StatePlan } from "./state-plan.ts";
+import { hasSucceeded, isAction, nameOf, type Step } from "./step.ts";
+
+export function warningsOf(
+  { history: { work }, cause, fates, horizon }: Decisions,
+  { read, rereads, expected }: StatePlan,
+  { state }: Inheritance,
+  keptLater: ReadonlySet<Step>,
+): readonly string[] {
+  const stale = [...keptLater].find(
+    (step) =>
+      (isAction(step) || step.role === "repeatable") && step.issuedAt > horizon && step.index < cause.end,
+  );
+  const unknown = work
+    .slice(read?.index ?? Infinity)
+    .find((step) => step.outcome === "unknown" && fates.get(step) === "retry");
+  const write = rereads ? state?.writes?.find(({ entry }) => expected.has(entry)) : undefined;
+  const last = work
+    .slice(0, cause.end)
+    .findLast((step) => hasSucceeded(step) && "completionId" in step.command);
+  const isExpired =
+    cause.kind === "threw" && last?.command.type === MessageType.Sleep && last.issuedAt < horizon;
+  return [
+    isExpired
+      ? `the last sleep or timeout remains expired. To wait again, use --from ${last.index - 1}`
+      : undefined,
+    stale &&
+      `${nameOf(stale)} is kept, although it followed a step that runs again. To repeat it, use --repeat-step`,
+    unknown && `${nameOf(unknown)} may have taken effect with the old state, and keeps its idempotency key`,
+    write &&
+      `if state \`${write.entry}\` has changed, the value that the handler reads includes the original's write`,
+  ].filter((warning) => warning !== undefined);
+}
+
+/**
+ * Returns a warning if the handler failed after waiting for a promise, and no later failure or cancellation explains why. Its
+ * code may have been fixed since, so such a restart is not rejected.
+ */
+export function keptDecisionWarning(history: History, record: RestartRecord): string | undefined {
+  const { row, steps, cancels, isEndedByHandler } = history;
+  if (failureOf(row) === undefined || !isEndedByHandler || cancels.length > 0) return undefined;
+  const promise = steps.findLast(({ command }) => command.type === MessageType.GetPromise);
+  if (promise === undefined || record.result !== undefined) return undefined;
+  if (
+    steps.some(
+      ({ failure, doneAt }, at) => at !== promise.index && failure !== undefined && doneAt > promise.at,
+    )
+  )
+    return undefined;
+  const consequence = "If that caused the failure, the restart fails again";
+  if (promise.doneAt < Infinity)
+    return `Warning: ${nameOf(promise)} keeps its outcome. ${consequence}: use a new workflow key`;
+  const isKeptTimeout = (step: Step): boolean =>
+    step.command.type === MessageType.Sleep &&
+    hasSucceeded(step) &&
+    step.doneAt > promise.at &&
+    step.index <= record.fromCommand;
+  return steps.some(isKeptTimeout)
+    ? `Warning: the wait for ${nameOf(promise)} remains expired. ${consequence}: restart without --from`
+    : undefined;
+}

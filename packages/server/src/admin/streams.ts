@@ -1,0 +1,109 @@
+/** The `/streams` routes, which list and delete streams. */
+
+import {
+  firstOffset,
+  remoteOwnerOfStream,
+  splitStreamKey,
+  streamKey,
+  type StreamRow,
+} from "@holdfast/engine";
+import {
+  STREAMS_PER_DELETE_MAX,
+  type DeleteStreamsResponse,
+  type StreamInfo,
+  type StreamName,
+} from "@holdfast/protocol";
+
+import { iso } from "../base/shown-time.ts";
+import type { EngineAccess } from "../engine/engine-access.ts";
+import type { Procedure } from "../engine/partition-calls.ts";
+import { requireStreamName } from "../engine/stream-tokens.ts";
+import { invalid } from "../http/json-request.ts";
+import { refusalOf } from "../ingress/outcome.ts";
+import { requireScope } from "../ingress/scopes.ts";
+import { jsonOf, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
+import type { Operator } from "./operators.ts";
+import { askAll, sumOf, type Part } from "./partitions/gather.ts";
+import { compareTexts, mergeRuns, type Run } from "./partitions/merge-runs.ts";
+import { cursorOf, LAST_KEY, scanOf, scanRows, type Scan } from "./row-scan.ts";
+
+export async function listStreams(exchange: AdminExchange): Promise<AdminAnswer> {
+  const { prefix = "", scope, ...paging } = readQuery(exchange, "prefix", "scope", "limit", "cursor");
+  if (scope !== "") requireScope(scope);
+  const from = scope === undefined ? "streams/" : streamKey({ name: prefix, scope });
+  const scan = scanOf([from, from + LAST_KEY], paging);
+  const runs = await askAll(exchange.engine, STREAMS, { ...scan, prefix });
+  return { body: mergeRuns(runs, scan.limit, compareTexts, cursorOf) };
+}
+
+export const STREAMS: Part<Scan & { readonly prefix: string }, Run<string, StreamInfo>> = {
+  name: "admin.streams",
+  run: (engine, { from, to, limit, prefix }) =>
+    scanRows(engine, engine.tables.sequences.streams.each(from, to), limit, (key, row) => {
+      const stream = splitStreamKey(key);
+      const isDeleted = row.pages.length === 0 && row.writers.size === 0;
+      return isDeleted || !stream.name.startsWith(prefix) ? [] : [streamInfo(stream, row)];
+    }),
+};
+
+function streamInfo(stream: StreamName, row: Readonly<StreamRow>): StreamInfo {
+  const newest = row.pages.at(-1);
+  return {
+    ...stream,
+    entries: row.next - firstOffset(row),
+    bytes: row.bytes,
+    writers: row.writers.size,
+    createdAt: iso(row.createdAt),
+    ...(newest === undefined ? {} : { writtenAt: iso(newest.lastAt) }),
+    ...(row.retentionMs === 0 ? {} : { retentionMs: row.retentionMs }),
+  };
+}
+
+/** Runs `deleteOwnStreams` in the partition of the streams, which also stores the audit entry. */
+export const DELETE_STREAMS: Procedure<
+  { readonly keys: readonly string[]; readonly operator: Operator },
+  DeleteStreamsResponse
+> = { name: "admin.delete-streams" };
+
+export async function deleteStreams(exchange: AdminExchange): Promise<AdminAnswer> {
+  const { engine, operator } = exchange;
+  readQuery(exchange);
+  const requested = new Set(readStreams(jsonOf(exchange)).map(streamKey));
+  const byOwner = Map.groupBy(requested, (key) => remoteOwnerOfStream(engine.tables, key));
+  const results = await Promise.all(
+    Array.from(byOwner, ([owner, keys]) =>
+      owner === undefined || engine.partitions === undefined
+        ? deleteOwnStreams(engine, keys)
+        : engine.partitions.call(owner, DELETE_STREAMS, { keys, operator }),
+    ),
+  );
+  const body: DeleteStreamsResponse = {
+    deleted: sumOf(results, ({ deleted }) => deleted),
+    writers: sumOf(results, ({ writers }) => writers),
+  };
+  return { body };
+}
+
+export async function deleteOwnStreams(
+  engine: EngineAccess,
+  keys: readonly string[],
+): Promise<DeleteStreamsResponse> {
+  const writers = sumOf(keys, (key) => engine.tables.sequences.streams.get(key)?.writers.size ?? 0);
+  const outcome = await engine.propose({ kind: "trim-streams", keys, cause: "operator" });
+  if (!outcome.ok) throw refusalOf(outcome);
+  return { deleted: outcome.detail?.removed ?? 0, writers };
+}
+
+/** Rejects unknown fields, because a misspelled scope would select a different stream. */
+function readStreams(body: unknown): StreamName[] {
+  const problem = `the body must be {"streams": [{"name", "scope"?}]}, with at most ${STREAMS_PER_DELETE_MAX} streams`;
+  const { streams, ...others } = (body ?? {}) as Record<string, unknown>;
+  if (!Array.isArray(streams) || streams.length > STREAMS_PER_DELETE_MAX || Object.keys(others).length > 0)
+    throw invalid(problem, { field: "streams" });
+  return streams.map((stream: unknown) => {
+    const { name, scope = "", ...rest } = (stream ?? {}) as Record<string, unknown>;
+    if (typeof name !== "string" || typeof scope !== "string" || Object.keys(rest).length > 0)
+      throw invalid(problem, { field: "streams" });
+    return { name: requireStreamName(name), ...requireScope(scope || undefined) };
+  });
+}

@@ -1,0 +1,21 @@
+/** Serves the admin API for a test engine, so that a test can combine operator requests with a virtual clock. */
+import type { TestContext } from "node:test";
+
+import type { Servable } from "@holdfast/sdk";
+
+import { createTestEngine, type TestEngine } from "../../embedded/test-engine.ts";
+import { HttpServer } from "../../http/http-server.ts";
+import { listenOptions } from "../../ingress/testing/ingress-harness.ts";
+import { createAdmin } from "../admin.ts";
+import { adminSettings } from "./admin-harness.ts";
+
+/** Pass an engine to serve one that was restarted. */
+export async function serveTestEngine(t: TestContext, source: readonly Servable[] | TestEngine) {
+  const engine = "engine" in source ? source : await createTestEngine({ services: source, log: () => {} });
+  const server = await HttpServer.listen(listenOptions(createAdmin(engine.engine, adminSettings)));
+  t.after(async () => {
+    await server.close();
+    await engine.close();
+  });
+  return { engine, adminUrl: server.url };
+}

@@ -1,0 +1,56 @@
+/** Limit rules and pauses match the name that was called, so they do not follow a rename. */
+
+import type { Tables } from "@holdfast/engine";
+import {
+  HANDLER_RULE,
+  ruleOptionsOf,
+  ruleText,
+  type ServiceManifest,
+  type TriggerChange,
+} from "@holdfast/protocol";
+
+import { handlerName } from "./inventory.ts";
+
+/** Both names have the form "service/handler". */
+type Rename = readonly [from: string, to: string];
+
+export function declaredRenames({ name: service, handlers }: ServiceManifest): Rename[] {
+  return handlers.flatMap(({ name, renamedFrom = [] }) =>
+    renamedFrom.map((former): Rename => [former, `${service}/${name}`]),
+  );
+}
+
+export function triggerRenames(triggers: readonly TriggerChange[]): Rename[] {
+  return triggers.flatMap((trigger): Rename[] =>
+    trigger.renamedFrom === undefined ? [] : [[handlerName(trigger.renamedFrom), handlerName(trigger)]],
+  );
+}
+
+/** Returns a warning for each rule that the new name lacks. Any rule replaces a limit, but only a pause replaces a pause. */
+export function renamedRuleWarnings({ limits }: Tables, renames: readonly Rename[]): string[] {
+  const enabledRule = (pattern: string) => {
+    const rule = limits.rules.get(HANDLER_RULE + pattern);
+    return rule?.disabled === false ? rule : undefined;
+  };
+  const warnings = renames
+    .flatMap(([from, to]): Rename[] => [
+      [servicePattern(from), servicePattern(to)],
+      [from, to],
+    ])
+    .flatMap(([from, to]) => {
+      const [former, current] = [enabledRule(from), enabledRule(to)];
+      if (former === undefined) return [];
+      const isPause = former.concurrency === 0;
+      if (isPause ? current?.concurrency === 0 : current !== undefined) return [];
+      // Unlike services pause, rules set accepts a name that is not registered yet.
+      const advice = isPause
+        ? `To pause it, run: holdfast rules set --handler '${to}' --concurrency 0`
+        : `To create a rule for it, use: holdfast rules set --handler '${to}'`;
+      return `The rule for ${from} (${ruleText(ruleOptionsOf(former))}) does not apply to ${to}. ${advice}`;
+    });
+  return [...new Set(warnings)];
+}
+
+function servicePattern(handler: string): string {
+  return `${handler.slice(0, handler.indexOf("/"))}/*`;
+}

@@ -1,0 +1,152 @@
+/** The routes that list, retry and delete queued webhook deliveries. Each partition has its own queue. */
+
+import {
+  QUEUED_DELIVERY_STATUSES,
+  type AuditEntry,
+  type Page,
+  type QueuedDelivery,
+  type WebhookQueueChange,
+  type WebhookQueueFilter,
+} from "@holdfast/protocol";
+
+import { iso } from "../base/shown-time.ts";
+import { auditDocument } from "../engine/audit-entry.ts";
+import type { EngineAccess } from "../engine/engine-access.ts";
+import { invalid } from "../http/json-request.ts";
+import type { QueueEntry } from "../ingress/webhook-queue.ts";
+import {
+  queryBoolean,
+  queryCount,
+  readQuery,
+  type AdminAnswer,
+  type AdminExchange,
+  type AdminScope,
+} from "./exchange.ts";
+import { changeAction } from "./operator-actions.ts";
+import type { Operator } from "./operators.ts";
+import { gather, PATIENT, PING, RESPONSIVE, sumOf } from "./partitions/gather.ts";
+
+type Scope = AdminScope & { readonly engine: EngineAccess };
+type Part<Input, Output> = {
+  readonly name: string;
+  readonly run: (scope: Scope, input: Input) => Promise<Output>;
+};
+type ListRequest = { readonly filter: WebhookQueueFilter; readonly cursor: string; readonly limit: number };
+type ChangeRequest = {
+  readonly verb: "retry" | "delete";
+  readonly filter: WebhookQueueFilter;
+  readonly operator: Operator;
+};
+
+const FILTERS = ["id", "service", "handler", "key", "status"] as const;
+const [PAGE_SIZE, PAGE_SIZE_MAX] = [100, 1_000];
+
+const LIST: Part<ListRequest, QueuedDelivery[]> = {
+  name: "admin.webhook-queue-list",
+  run: async ({ settings }, { filter, cursor, limit }) =>
+    (settings.webhookQueue?.select(filter) ?? [])
+      .filter(({ id }) => id > cursor)
+      .sort(byId)
+      .slice(0, limit)
+      .map(describe),
+};
+
+const CHANGE: Part<ChangeRequest, number> = {
+  name: "admin.webhook-queue-change",
+  async run({ settings, audit }, { verb, filter, operator }) {
+    const target = FILTERS.flatMap((name) => (filter[name] === undefined ? [] : `${name}=${filter[name]}`));
+    let entry: AuditEntry | undefined;
+    const count = await settings.webhookQueue?.[verb](filter, () => {
+      entry = audit.entryOf(operator, {
+        action: `${verb} queued webhooks`,
+        target: target.join(" ") || "all",
+      });
+      return [auditDocument(entry)];
+    });
+    if (entry !== undefined) settings.onAction?.(changeAction(entry));
+    return count ?? 0;
+  },
+};
+
+export function serveWebhookQueue(scope: Scope): void {
+  scope.engine.partitions?.serve<ListRequest, unknown>(LIST, (input) => LIST.run(scope, input));
+  scope.engine.partitions?.serve<ChangeRequest, unknown>(CHANGE, (input) => CHANGE.run(scope, input));
+}
+
+export async function listQueuedDeliveries(exchange: AdminExchange): Promise<AdminAnswer> {
+  const { cursor = "", limit: requested, ...fields } = readQuery(exchange, ...FILTERS, "cursor", "limit");
+  const limit = queryCount(requested, "limit", PAGE_SIZE, PAGE_SIZE_MAX);
+  const parts = await runEverywhere(exchange, LIST, { filter: filterOf(fields), cursor, limit: limit + 1 });
+  const found = parts.flat().sort(byId);
+  const items = found.slice(0, limit);
+  const nextCursor = found.length > limit ? items.at(-1)?.id : undefined;
+  return { body: { items, ...(nextCursor !== undefined && { nextCursor }) } satisfies Page<QueuedDelivery> };
+}
+
+export function retryQueuedDeliveries(exchange: AdminExchange): Promise<AdminAnswer> {
+  return change(exchange, "retry", filterOf(readQuery(exchange, ...FILTERS)));
+}
+
+export function deleteQueuedDeliveries(exchange: AdminExchange): Promise<AdminAnswer> {
+  const { all, ...fields } = readQuery(exchange, ...FILTERS, "all");
+  if (queryBoolean(all, "all") === Object.keys(fields).length > 0)
+    throw invalid("specify either a filter, or all=true to delete every queued delivery");
+  return change(exchange, "delete", filterOf(fields));
+}
+
+async function change(
+  exchange: AdminExchange,
+  verb: ChangeRequest["verb"],
+  filter: WebhookQueueFilter,
+): Promise<AdminAnswer> {
+  const counts = await runEverywhere(exchange, CHANGE, { verb, filter, operator: exchange.operator });
+  return { body: { count: sumOf(counts, Number) } satisfies WebhookQueueChange };
+}
+
+async function runEverywhere<Input, Output>(
+  scope: Scope,
+  part: Part<Input, Output>,
+  input: Input,
+): Promise<Output[]> {
+  const { partitions } = scope.engine;
+  if (partitions === undefined) return [await part.run(scope, input)];
+  await gather(partitions, PING, undefined, RESPONSIVE);
+  return gather<Input, Output>(partitions, part, input, PATIENT);
+}
+
+function filterOf({
+  status: text,
+  ...rest
+}: Partial<Record<(typeof FILTERS)[number], string>>): WebhookQueueFilter {
+  const status = QUEUED_DELIVERY_STATUSES.find((each) => each === text);
+  if (status !== text) throw invalid('"status" must be waiting or rejected', { field: "status" });
+  return { ...rest, status };
+}
+
+function byId(a: { readonly id: string }, b: { readonly id: string }): number {
+  return a.id < b.id ? -1 : 1;
+}
+
+function describe({
+  id,
+  service,
+  handler,
+  key,
+  receivedAt,
+  bytes,
+  rejection,
+  attempts,
+}: QueueEntry): QueuedDelivery {
+  const error = rejection?.message ?? attempts.lastError;
+  const status = rejection === undefined ? "waiting" : "rejected";
+  return {
+    id,
+    service,
+    handler,
+    key,
+    status,
+    receivedAt: iso(receivedAt),
+    bytes,
+    ...(error !== undefined && { error }),
+  };
+}

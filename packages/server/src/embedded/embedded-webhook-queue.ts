@@ -1,0 +1,30 @@
+/** An embedded engine has no ingress, but it processes the webhook deliveries that a server has queued in its directory. */
+
+import { webhookQueueProblems } from "../admin/webhook-queue-health.ts";
+import type { Engine } from "../engine/engine.ts";
+import { defaultCallLimits } from "../ingress/ingress-settings.ts";
+import { WebhookQueueWorker } from "../ingress/webhook-queue-worker.ts";
+import { WebhookQueue } from "../ingress/webhook-queue.ts";
+import { ProblemLog } from "../server/problem-log.ts";
+
+/** Processes the queue until `opened` is disposed. A console reports problems itself. */
+export function openWebhookQueue(
+  engine: Engine,
+  { onWarning, hasConsole }: { readonly onWarning: (message: string) => void; readonly hasConsole: boolean },
+  opened: AsyncDisposableStack,
+): WebhookQueue {
+  const queue = new WebhookQueue(engine);
+  if (queue.select().length + queue.unreadable.length === 0) return queue;
+  const onDefect = (error: unknown): void =>
+    onWarning(`A queued webhook could not be processed: ${String(error)}`);
+  opened.use(
+    new WebhookQueueWorker(engine, queue, { jsonDepthMax: defaultCallLimits.jsonDepthMax, onDefect }),
+  );
+  if (hasConsole) return queue;
+  const log = new ProblemLog(
+    () => webhookQueueProblems(queue, engine.now()),
+    ({ message }, lastedMs) => onWarning(lastedMs === undefined ? message : `Resolved: ${message}`),
+  );
+  opened.defer(() => log.close());
+  return queue;
+}

@@ -1,0 +1,66 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { event, handler, service, TerminalError } from "@holdfast/sdk";
+
+import { WatchHarness } from "./testing/watch-harness.ts";
+
+const paid = event<number>("paid");
+const DAY_MINUTES = 24 * 60;
+
+function credits(options, run = () => {}) {
+  return [service("credits", { grant: handler(options, run) })];
+}
+
+test("missed events are an incident until they are redelivered or deleted", async (t) => {
+  const harness = await WatchHarness.start(t, credits({ on: paid }));
+  await harness.release("dropped", credits({}));
+  await harness.past.client.emit(event("only/awaited"), 0);
+  assert.deepEqual(await harness.kindsAfter(1), []);
+  const positions: number[] = [];
+  for (const count of [1, 2]) {
+    await harness.past.client.emit(paid, count);
+    positions.push(harness.past.engine.tables.events.log.position);
+  }
+  const [lost] = (await harness.after(6)).open;
+  assert.deepEqual([lost.kind, lost.severity, lost.calls], ["missed-events", "ticket", 2]);
+  assert.match(lost.cause, /credits\/grant/);
+
+  await harness.release("restored", credits({ on: paid }));
+  await harness.past.client.emit(paid, 3);
+  const [open] = (await harness.after(1)).open;
+  assert.deepEqual([open.id, open.calls], [lost.id, 2]);
+  assert.equal(open.actions[0].command, "holdfast events redeliver paid credits/grant --missed");
+  const { engine } = harness.past;
+  const [first, second] = positions.map((position) => ["topics/ paid ", position] as const);
+  const address = { service: "credits", handler: "grant" };
+  const recipient = { ...address, id: engine.invocationIdFor({ ...address, key: "", isRun: false }) };
+  await engine.propose({ kind: "redeliver-event", event: first, recipient, again: false });
+  assert.equal((await harness.after(1)).open[0].calls, 1);
+  await engine.propose({ kind: "delete-events", events: [second], batched: [] });
+  assert.deepEqual(await harness.kindsAfter(15), []);
+  assert.equal(engine.tables.events.log.lostSubscriptions, undefined);
+});
+
+test("a subscriber that stays removed is no longer reported after the retention period", async (t) => {
+  const harness = await WatchHarness.start(t, credits({ on: paid }));
+  await harness.release("dropped", credits({}));
+  await harness.past.client.emit(paid, 1);
+  assert.deepEqual(await harness.kindsAfter(1), ["missed-events ticket"]);
+  await harness.after(7 * DAY_MINUTES);
+  await harness.past.client.emit(paid, 2);
+  assert.deepEqual(await harness.kindsAfter(15), []);
+});
+
+test("the incident of a failing subscriber does not claim that callers received the error", async (t) => {
+  const fail = () => {
+    throw new TerminalError("declined");
+  };
+  const harness = await WatchHarness.start(t, credits({ on: paid }, fail));
+  for (let count = 0; count < 20; count++) await harness.past.client.emit(paid, count);
+  const [failing] = (await harness.after(6)).open;
+  assert.equal(
+    failing.outlook,
+    "The failed calls are not retried. The senders of their events received no error",
+  );
+});

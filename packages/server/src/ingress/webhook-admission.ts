@@ -1,0 +1,137 @@
+/** Decides whether the ingress accepts a request to a handler that has a verifier. */
+
+import { HoldfastError, SECOND, shortText, type QueuedResponse } from "@holdfast/protocol";
+
+import type { MaybePromise } from "../bodies/body-processor.ts";
+import type { EngineAccess } from "../engine/engine-access.ts";
+import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
+import { splitTarget } from "../http/request-path.ts";
+import { sendJson } from "../http/response.ts";
+import { isCredentialHeader, type HeaderFilter } from "../http/stored-headers.ts";
+import { VERIFICATION_WAIT_MS } from "../invoker/verifications.ts";
+import type { CallAddress } from "./addressing.ts";
+import {
+  verificationLimits,
+  verifierHeaders,
+  verifyDelivery,
+  withoutSecrets,
+  type Delivery,
+  type DeliveryRequest,
+} from "./deliveries.ts";
+import type { IngressSettings } from "./ingress-settings.ts";
+import { MESSAGE_LENGTH_MAX, type QueuedRequest, type WebhookQueue } from "./webhook-queue.ts";
+
+type Context = {
+  readonly engine: EngineAccess;
+  readonly settings: IngressSettings;
+  readonly storedHeaders: HeaderFilter;
+  readonly principal: string | undefined;
+};
+
+type Incoming = {
+  readonly req: HttpRequest;
+  readonly res: HttpResponse;
+  readonly address: CallAddress;
+  readonly body: Uint8Array;
+};
+
+/**
+ * How long a delivery that can be queued waits for its verifier. The wait is short, because the delivery is not durable during
+ * it, but it lets a forged request receive 401 instead of 202.
+ */
+const BEFORE_QUEUE_MS = 2 * SECOND;
+/** These errors say nothing about whether the request is genuine. */
+const UNDECIDED: ReadonlySet<string> = new Set(["verification-unavailable", "overloaded"]);
+
+/** Verifies the request, and calls `start` if it is genuine. Responds itself if it queues the request. */
+export async function admitDelivery(
+  context: Context,
+  incoming: Incoming,
+  start: (body: Uint8Array, delivery: Delivery) => MaybePromise<void>,
+): Promise<void> {
+  const { engine, settings } = context;
+  const { req, address, body } = incoming;
+  if (req.forwarded?.delivery !== undefined) return start(body, req.forwarded.delivery);
+  const { handler, mode } = address;
+  const request = requestOf(context, incoming);
+  const waitMs = settings.verificationWaitMs ?? VERIFICATION_WAIT_MS;
+  // The sender of a call needs the handler's result, which the queue cannot provide.
+  const queue = handler.queuesUnverified === true && mode === "send" ? settings.webhookQueue : undefined;
+  if (queue === undefined)
+    return start(body, await verifyDelivery(engine, handler, request, verificationLimits(waitMs)));
+  let delivery: Delivery;
+  try {
+    const limits = { waitMs: Math.min(waitMs, BEFORE_QUEUE_MS), timeoutMs: BEFORE_QUEUE_MS };
+    delivery = await verifyDelivery(engine, handler, request, limits);
+  } catch (error) {
+    if (!(error instanceof HoldfastError)) throw error;
+    if (error.code === "signature-invalid")
+      await retainRejected(engine, queue, queuedRequestOf(context, incoming, request), error);
+    if (!UNDECIDED.has(error.code)) throw error;
+    const deliveryId = await queue.add(queuedRequestOf(context, incoming, request));
+    if (deliveryId === undefined) throw queueFull();
+    return sendJson(incoming.res, 202, { status: "Queued", deliveryId } satisfies QueuedResponse);
+  }
+  return start(body, delivery);
+}
+
+/** Retains a rejected delivery if there is space, because the handler may have the wrong secret and the provider may not retry. */
+async function retainRejected(
+  engine: EngineAccess,
+  queue: WebhookQueue,
+  request: QueuedRequest,
+  { message }: HoldfastError,
+): Promise<void> {
+  try {
+    await queue.add(request, { at: engine.now(), message: shortText(message, MESSAGE_LENGTH_MAX) });
+  } catch (error) {
+    // The sender receives 401 even if the server cannot store the delivery, for example because the disk is full.
+    if (!(error instanceof HoldfastError)) throw error;
+  }
+}
+
+function queuedRequestOf(
+  { engine, storedHeaders }: Context,
+  { req, address }: Incoming,
+  request: DeliveryRequest,
+): QueuedRequest {
+  const stored = withoutSecrets(engine.tables, address, storedHeaders(req.headers));
+  const credentialNames = request.headers.flatMap(([name]) => (isCredentialHeader(name) ? [name] : []));
+  return {
+    ...request,
+    storedNames: stored.map(([name]) => name),
+    secretNames: [...credentialNames, ...(address.handler.secretHeaders ?? [])],
+  };
+}
+
+function queueFull(): HoldfastError {
+  const reason = "the verifier is unavailable, and the queue of unverified deliveries is full";
+  return new HoldfastError("verification-unavailable", { reason });
+}
+
+function requestOf({ engine, principal }: Context, { req, address, body }: Incoming): DeliveryRequest {
+  // If the request has a principal, `authorization` contains an ingress token, which must not reach a deployment.
+  const headers = principal === undefined ? req.headers : { ...req.headers, authorization: undefined };
+  return {
+    service: address.service,
+    handler: address.handler.name,
+    key: address.key,
+    url: splitTarget(req.url ?? "/").url,
+    headers: verifierHeaders(headers),
+    body,
+    receivedAt: engine.now(),
+    requestId: req.forwarded?.requestId,
+  };
+}
+
+export function recordAcceptance(engine: EngineAccess, { service, handler }: CallAddress): void {
+  engine.verifications.rejections.recordAccepted({ service, handler: handler.name });
+}
+
+export function recordRejection(
+  engine: EngineAccess,
+  { service, handler }: CallAddress,
+  error: unknown,
+): void {
+  engine.verifications.rejections.recordRejected({ service, handler: handler.name }, error, engine.now());
+}
