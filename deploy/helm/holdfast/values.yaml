@@ -1,8 +1,20 @@
 # See docs/operations/kubernetes.md.
 
-# The image that you built from tools/package/Dockerfile, with a tag or a digest.
-image: ""
+# The image that you built from tools/package/Dockerfile. A complete reference, as a string, also works.
+image:
+  repository: ""
+  # The default is the chart's appVersion, unless `digest` is set.
+  tag: ""
+  digest: ""
+  # The default is the cluster's. `imagePullPolicy` is an alias.
+  pullPolicy: ""
+# Names, or entries of the form `{ name: NAME }`.
 imagePullSecrets: []
+
+# The objects are named RELEASE, or RELEASE-NAME with `nameOverride`, or `fullnameOverride`. The name identifies the volume, so an
+# upgrade cannot change it. Set one of these values if a parent chart has other objects that are named after the release.
+nameOverride: ""
+fullnameOverride: ""
 
 # The Secret and the key that hold the admin token.
 adminToken: { name: holdfast, key: admin-token }
@@ -17,6 +29,7 @@ fileSecrets: []
 cluster:
   # Runs several servers on a shared log. This value cannot be changed by an upgrade.
   enabled: false
+  # `replicaCount` overrides this value.
   replicas: 3
   # The Secret and the key that hold the URL of the shared log.
   logUrl: { name: holdfast, key: log-url }
@@ -43,10 +56,52 @@ storage:
   # Use a local disk or a block device. The default is the cluster's default storage class.
   className: ""
 
+serviceAccount:
+  create: false
+  # The default is the objects' name with `create`, and otherwise the namespace's default account.
+  name: ""
+  annotations: {}
+  # The server does not use the Kubernetes API.
+  automount: false
+
+# The Service has the server's ingress on `port`, and the admin API on port 9070.
+service:
+  type: ClusterIP
+  port: 8080
+  annotations: {}
+
+# The chart creates an Ingress for the server's ingress if `hosts` is set, unless `enabled` is false. Set `ingress.auth` in
+# `settings` first. A host is a name, or has the form `{ host: NAME, paths: [{ path: /, pathType: Prefix }] }`.
+ingress:
+  className: ""
+  hosts: []
+  tls: []
+  annotations: {}
+
+# The chart creates an HTTPRoute for the server's ingress if `parentRefs` names a Gateway, unless `enabled` is false.
+httpRoute:
+  parentRefs: []
+  hostnames: []
+  # Rules without `backendRefs`. The default matches every request.
+  rules: []
+  annotations: {}
+
 resources:
   requests: { cpu: 500m, memory: 512Mi }
   limits: { memory: 2Gi }
 podAnnotations: {}
+podLabels: {}
 priorityClassName: ""
 nodeSelector: {}
 tolerations: []
+affinity: {}
+# These fields replace the chart's fields, which meet the restricted Pod Security Standard. Null removes a field.
+podSecurityContext: {}
+securityContext: {}
+# These fields replace the fields of the chart's probes.
+startupProbe: {}
+readinessProbe: {}
+livenessProbe: {}
+# Additional volumes. `extraVolumes` and `extraVolumeMounts` are aliases.
+volumes: []
+volumeMounts: []

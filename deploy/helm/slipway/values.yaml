@@ -1,38 +1,86 @@
 # See docs/slipway/kubernetes-hosting.md.
 
-# The image that you built from apps/slipway/Dockerfile, with a tag or a digest. Slipway and the edge replicas both use it.
-image: ""
-# The names of pull secrets. Each must exist in the release's namespace and in the region's namespace.
+# The image that you built from apps/slipway/Dockerfile, for Slipway and the edge replicas. It must be from the same version as
+# this chart. A complete reference, as a string, also works.
+image:
+  repository: ""
+  # The default is the chart's appVersion, unless `digest` is set.
+  tag: ""
+  digest: ""
+  # The default is the cluster's. `imagePullPolicy` is an alias.
+  pullPolicy: ""
+# Names, or entries of the form `{ name: NAME }`. Each Secret must exist in the release's namespace and in the region's namespace.
 imagePullSecrets: []
+
+# The objects are named RELEASE, or RELEASE-NAME with `nameOverride`, or `fullnameOverride`. The name identifies the volume, so an
+# upgrade cannot change it. Set one of these values if a parent chart has other objects that are named after the release.
+nameOverride: ""
+fullnameOverride: ""
 
 # The region in this cluster.
 region:
   name: here
   # The namespace for applications and edge replicas. It must differ from the release's namespace.
   namespace: apps
-  # Set to false if the namespace already exists. Uninstalling never deletes the namespace.
+  # Creates the namespace unless it exists. Uninstalling never deletes the namespace.
   createNamespace: true
   # Allows an upgrade to change the name or the namespace. Such a change takes the region's applications offline.
   allowChange: false
   # The number of seconds for a pod to get a node, its image and its volumes.
   rolloutTimeout: 600
+  # Replaces the default resource requests of applications, from their next deployment on. `{}` disables them.
+  # requests: { cpu: 100m, memory: 128Mi }
 
 # The service account that Slipway uses in this cluster. It is in the release's namespace.
 serviceAccount:
   create: true
-  # The default is the release's name.
+  # The default is the objects' name.
   name: ""
   annotations: {}
+
+# These values apply to Slipway's pod and to the edge replicas. `server` and `edge` accept them too, and take precedence.
+podAnnotations: {}
+podLabels: {}
+priorityClassName: ""
+nodeSelector: {}
+tolerations: []
+affinity: {}
+# These fields replace the chart's fields, which meet the restricted Pod Security Standard. Null removes a field.
+podSecurityContext: {}
+securityContext: {}
+
+# These values apply only to Slipway's pod. The Service has Slipway's own edge proxy on `port`, and the API on port 7070.
+service:
+  type: ClusterIP
+  port: 80
+  annotations: {}
+# Replaces the `requests` or the `limits` of `server.resources`.
+resources: {}
+# These fields replace the fields of the chart's probes.
+startupProbe: {}
+readinessProbe: {}
+livenessProbe: {}
+# Additional volumes. `extraVolumes` and `extraVolumeMounts` are aliases.
+volumes: []
+volumeMounts: []
 
 server:
   # Set to false to install only the edge replicas and the permissions, for a Slipway that runs elsewhere.
   enabled: true
-  # The settings of config.json, such as `database`, `store`, `registry` and `backupTo`. List other regions in `kubernetes`.
-  # These values are stored in a ConfigMap, so refer to passwords by their files in /etc/slipway-secret.
+  # The settings of config.json, such as `baseDomain`, `database`, `store` and `backupTo`. List other regions in `kubernetes`.
+  # These values are stored in a ConfigMap, so refer to secrets by their files in /etc/slipway-secret, as in `firstTokenFile`
+  # and `secretsKeyFile`.
   config: {}
   # The name of a Secret that you create. Its keys become the files in /etc/slipway-secret.
   secretName: ""
   env: []
+  # The chart creates an Ingress for the API and the dashboard if `hosts` is set, unless `enabled` is false.
+  ingress:
+    className: ""
+    hosts: []
+    # The Secrets of these entries are in the release's namespace. Without TLS, tokens are sent in plain text.
+    tls: []
+    annotations: {}
   # The volume for the engine's log and the encryption key. These values cannot be changed after the installation.
   storage:
     size: 20Gi
@@ -41,10 +89,6 @@ server:
   resources:
     requests: { cpu: 500m, memory: 512Mi }
     limits: { memory: 2Gi }
-  podAnnotations: {}
-  priorityClassName: ""
-  nodeSelector: {}
-  tolerations: []
 
 edge:
   enabled: true
@@ -53,17 +97,19 @@ edge:
   replicas: 2
   # The addresses or ranges of your ingress controller. Required with `ingress` or `httpRoute`.
   trustProxies: []
+  # Identity headers that your ingress controller sets and applications may receive, such as X-Forwarded-Email.
+  trustHeaders: []
   # How long a stopping replica keeps accepting requests. Your ingress controller must remove the replica within this time.
   shutdownDelaySeconds: 30
+  service:
+    type: ClusterIP
+    annotations: {}
   resources:
     requests: { cpu: 250m, memory: 256Mi }
     limits: { memory: 1Gi }
-  podAnnotations: {}
-  priorityClassName: ""
-  nodeSelector: {}
-  tolerations: []
 
 # The chart creates one Ingress for `hosts` and one for `grpcHosts`, because an Ingress has one protocol to its backend.
+# `enabled: false` turns both off. A host is a name, or has the form `{ host: NAME, paths: [{ path: /, pathType: Prefix }] }`.
 ingress:
   className: ""
   hosts: []
@@ -74,8 +120,10 @@ ingress:
   # Additional annotations for the Ingress of `grpcHosts`.
   grpcAnnotations: {}
 
-# The chart creates an HTTPRoute for HTTP and gRPC if `parentRefs` names a Gateway.
+# The chart creates an HTTPRoute for HTTP and gRPC if `parentRefs` names a Gateway, unless `enabled` is false.
 httpRoute:
   parentRefs: []
   hostnames: []
+  # Rules without `backendRefs`. The default matches every request.
+  rules: []
   annotations: {}

@@ -1,9 +1,7 @@
 // Renders the Helm chart without a cluster.
 
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
-import { createServer } from "node:http";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 
@@ -13,6 +11,7 @@ import { parseAllDocuments } from "yaml";
 import { withConfigFile } from "../../src/platform/config-file.ts";
 import { readConfig, SETTINGS } from "../../src/platform/config.ts";
 import { helm, toolMissing } from "../../test-servers/kubernetes-tools.ts";
+import { FakeApiServer } from "./fake-api-server.ts";
 import { CHART } from "./scene.ts";
 
 const EDGE = { trustProxies: ["10.0.0.0/8"] };
@@ -22,36 +21,6 @@ async function render(values = {}) {
   const text = await helm(words, { values: { image: "registry.example/slipway:1", ...values } });
   const objects = parseAllDocuments(text).map((document) => document.toJS());
   return Object.fromEntries(objects.map((object) => [`${object.kind}/${object.metadata.name}`, object]));
-}
-
-/** Starts a read-only API server that supports the kinds of `objects`. It contains only the ConfigMaps among them. */
-async function apiServerFor(objects) {
-  const responses = new Map([["/version", { major: "1", minor: "34", gitVersion: "v1.34.0" }]]);
-  const groups = [];
-  for (const [groupVersion, members] of Map.groupBy(objects, ({ apiVersion }) => apiVersion)) {
-    const resources = [...new Set(members.map(({ kind }) => kind))].map((kind) => ({
-      kind,
-      name: `${kind.toLowerCase()}s`,
-      namespaced: kind !== "Namespace",
-      verbs: ["get"],
-    }));
-    const [name, version] = groupVersion.split("/");
-    if (version !== undefined) groups.push({ name, versions: [{ groupVersion, version }] });
-    responses.set(`/${version === undefined ? "api" : "apis"}/${groupVersion}`, { groupVersion, resources });
-  }
-  responses.set("/api", { versions: ["v1"] }).set("/apis", { groups });
-  for (const object of objects.filter(({ kind }) => kind === "ConfigMap"))
-    responses.set(
-      `/api/v1/namespaces/${object.metadata.namespace}/configmaps/${object.metadata.name}`,
-      object,
-    );
-  const server = createServer((request, response) => {
-    const body = responses.get(request.url.split("?")[0]);
-    response.writeHead(body === undefined ? 404 : 200, { "content-type": "application/json" });
-    response.end(JSON.stringify(body));
-  });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  return server;
 }
 
 describe("the Helm chart", { skip: toolMissing("helm") }, () => {
@@ -103,6 +72,7 @@ describe("the Helm chart", { skip: toolMissing("helm") }, () => {
     const objects = await render({ server: { enabled: false }, region: { name: "us" } });
     assert.deepEqual(Object.keys(objects).toSorted(), [
       "ConfigMap/slipway-installed-region",
+      "ConfigMap/slipway-region-lock",
       "Deployment/slipway-edge-us",
       "Namespace/apps",
       "PodDisruptionBudget/slipway-edge-us",
@@ -130,21 +100,9 @@ describe("the Helm chart", { skip: toolMissing("helm") }, () => {
   });
 
   it("detects a changed region in an upgrade, regardless of the service account and the Role", async () => {
-    await using server = await apiServerFor(Object.values(await render()));
-    using folder = new TemporaryDirectory();
-    const cluster = { folder: folder.path, kubeconfig: folder.file("kubeconfig") };
-    const kubeconfig = {
-      clusters: [{ name: "test", cluster: { server: `http://127.0.0.1:${server.address().port}` } }],
-      contexts: [{ name: "test", context: { cluster: "test" } }],
-      "current-context": "test",
-    };
-    writeFileSync(cluster.kubeconfig, JSON.stringify(kubeconfig));
-    const words = ["template", "slipway", CHART, "--namespace=slipway", "--is-upgrade", "--dry-run=server"];
+    await using server = await FakeApiServer.start(Object.values(await render()));
     const upgrade = (values) =>
-      helm([...words, "--disable-openapi-validation"], {
-        cluster,
-        values: { image: "slipway:2", ...values },
-      });
+      server.render("slipway", CHART, "slipway", { image: "slipway:2", ...values }, "--is-upgrade");
     await upgrade({});
     for (const region of [{ name: "eu" }, { namespace: "other" }])
       await assert.rejects(
@@ -152,6 +110,70 @@ describe("the Helm chart", { skip: toolMissing("helm") }, () => {
         /Restore the name "here" and the namespace "apps"/,
       );
     await upgrade({ region: { name: "eu", allowChange: true } });
+  });
+
+  it("protects the region when it is rendered without a cluster, as Argo CD does", async () => {
+    const [before, after] = [await render(), await render({ region: { namespace: "other" } })];
+    const { annotations } = before["Namespace/apps"].metadata;
+    assert.equal(annotations["argocd.argoproj.io/sync-options"], "Prune=false,Delete=false");
+    const lock = "ConfigMap/slipway-region-lock";
+    assert.equal(before[lock].immutable, true);
+    assert.notDeepEqual(after[lock].data, before[lock].data);
+    assert.equal((await render({ region: { allowChange: true } }))[lock], undefined);
+  });
+
+  it("skips an existing namespace, unless the release owns it", async () => {
+    const objects = await render();
+    const hasNamespace = async (annotations) => {
+      objects["Namespace/apps"].metadata.annotations = annotations;
+      await using server = await FakeApiServer.start(Object.values(objects));
+      return /^kind: Namespace$/m.test(
+        await server.render("slipway", CHART, "slipway", { image: "slipway:2" }),
+      );
+    };
+    const own = { "meta.helm.sh/release-name": "slipway", "meta.helm.sh/release-namespace": "slipway" };
+    assert.equal(await hasNamespace(undefined), false);
+    assert.equal(await hasNamespace({ ...own, "meta.helm.sh/release-name": "other" }), false);
+    assert.equal(await hasNamespace(own), true);
+  });
+
+  it("configures the public addresses of the applications and the API", async () => {
+    const objects = await render({
+      region: { requests: { cpu: "50m" } },
+      server: { config: { baseDomain: "apps.example" }, ingress: { hosts: ["slipway.example"] } },
+      edge: { ...EDGE, trustHeaders: ["X-Real-IP", "X-Forwarded-Email"] },
+      ingress: { hosts: ["*.apps.example"], tls: [{ secretName: "apps" }] },
+    });
+    using folder = new TemporaryDirectory();
+    writeFileSync(folder.file("config.json"), objects["ConfigMap/slipway"].data["config.json"]);
+    assert.partialDeepStrictEqual(
+      readConfig({}, withConfigFile({ config: "config.json" }, {}, folder.path), folder.path),
+      {
+        publicDomains: ["apps.example"],
+        publicProxy: { scheme: "https" },
+        kubernetes: [{ requests: { cpu: "50m" } }],
+      },
+    );
+    const [{ backend }] = objects["Ingress/slipway-api"].spec.rules[0].http.paths;
+    assert.deepEqual(backend.service, { name: "slipway", port: { number: 7_070 } });
+    const [{ args }] = objects["Deployment/slipway-edge-here"].spec.template.spec.containers;
+    assert.ok(args.includes("--trust-headers=X-Real-IP,X-Forwarded-Email"));
+  });
+
+  it("prefers a component's pod values to the shared ones", async () => {
+    const objects = await render({
+      nodeSelector: { disk: "ssd", pool: "all" },
+      edge: { nodeSelector: { pool: "edge" } },
+    });
+    assert.deepEqual(
+      ["StatefulSet/slipway", "Deployment/slipway-edge-here"].map(
+        (key) => objects[key].spec.template.spec.nodeSelector,
+      ),
+      [
+        { disk: "ssd", pool: "all" },
+        { disk: "ssd", pool: "edge" },
+      ],
+    );
   });
 
   it("rejects misspelled and inconsistent values", async () => {
@@ -169,6 +191,9 @@ describe("the Helm chart", { skip: toolMissing("helm") }, () => {
       [{ server: { config: { database: "mysql://ada:secret@db/slipway" } } }, /must not contain a password/],
       [{ server: { config: { backupEvery: "often" } } }, /backupEvery/],
       [{ edge: { trustProxies: ["traefik"] } }, /trustProxies/],
+      [{ server: { config: { baseDomain: "*.apps.example" } } }, /baseDomain/],
+      [{ server: { enabled: false, ingress } }, /Set `server.enabled`/],
+      [{ serviceAccount: { automount: false } }, /must be true/],
       [{ image: "" }, /Set `image`/],
       [{ region: { namespace: "slipway" } }, /must differ from the release's namespace/],
       [{ ingress }, /Set `edge.trustProxies`/],

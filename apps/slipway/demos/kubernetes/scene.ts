@@ -51,7 +51,12 @@ export async function startCluster(
 
 /** Creates a region's namespace with the chart's service account and permissions, but without edge replicas. */
 export async function makeNamespace({ cluster, namespace }: Place): Promise<void> {
-  const values = { region: { namespace }, server: { enabled: false }, edge: { enabled: false } };
+  // All namespaces of a cluster share one release name, and therefore one record of the region.
+  const values = {
+    region: { namespace, allowChange: true },
+    server: { enabled: false },
+    edge: { enabled: false },
+  };
   const objects = await helm(["template", ACCOUNT, CHART, `--namespace=${ACCOUNT}`], { values });
   const home = JSON.stringify({ apiVersion: "v1", kind: "Namespace", metadata: { name: ACCOUNT } });
   await cluster.kubectl(["apply", "--filename=-"], `---\n${home}\n${objects}`);

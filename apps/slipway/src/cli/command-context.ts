@@ -1,7 +1,13 @@
 import { commandText, type CallingWords } from "../text/report.ts";
 import type { SlipwayClient } from "../web/api/client.ts";
 import type { Caller } from "./caller.ts";
-import { connectionFlags, findSlipway, type ConnectionOptions, type Found } from "./connection.ts";
+import {
+  connectionFlags,
+  findSlipway,
+  retryBehindProxy,
+  type ConnectionOptions,
+  type Found,
+} from "./connection.ts";
 
 /** Options that every command takes. */
 export interface SharedOptions extends ConnectionOptions {
@@ -25,7 +31,12 @@ export class CommandContext {
 
   /** The Slipway server that the command targets. Throws `NotRunningError`. */
   get slipway(): Found {
-    return (this.#found ??= findSlipway(this.options, this.caller.environment, this.caller.folder));
+    const { environment, folder, printError } = this.caller;
+    // With --json, standard error holds only the final error.
+    const onWait = (message: string): void => void (this.options.json !== true && printError(message));
+    return (this.#found ??= findSlipway(this.options, environment, folder, (send) =>
+      retryBehindProxy(send, onWait),
+    ));
   }
 
   /** Discards the cached connection, because Slipway may have restarted. */

@@ -1,3 +1,5 @@
+import { setTimeout as sleep } from "node:timers/promises";
+
 import { DatabaseError } from "../database/database-error.ts";
 import {
   commandFlags,
@@ -8,7 +10,7 @@ import {
   type Environment,
 } from "../platform/config.ts";
 import { isAlive, readRunFacts } from "../platform/data-lock.ts";
-import { SlipwayClient, SlipwayError } from "../web/api/client.ts";
+import { SlipwayClient, SlipwayError, type ClientOptions } from "../web/api/client.ts";
 
 /**
  * The HTTP status that a Slipway server returns if the request was meant for a different process that previously used the
@@ -18,6 +20,13 @@ const STATUS_SOMEBODY_ELSE = 421;
 
 /** A frozen server still accepts connections, so a read request needs a timeout. */
 const READ_TIMEOUT_MS = 30_000;
+
+/** The statuses with which a reverse proxy reports that the server behind it is unavailable. */
+const GATEWAY_STATUSES: readonly number[] = [502, 503, 504];
+
+/** How long to wait for a remote Slipway to restart. Kubernetes can take six minutes to detach a volume from a failed node. */
+export const REMOTE_RESTART_MS = 600_000;
+const RETRY_MS = 1_000;
 
 export interface ConnectionOptions {
   readonly data?: string;
@@ -41,9 +50,14 @@ export class NotRunningError extends Error {
 
 /**
  * Finds the Slipway server to connect to. Uses the first of these that applies: the address in --url, the local port in
- * --control-port, or the server that is running on the data directory.
+ * --control-port, or the server that is running on the data directory. `retry` applies only to a server with an address.
  */
-export function findSlipway(options: ConnectionOptions, environment: Environment, folder: string): Found {
+export function findSlipway(
+  options: ConnectionOptions,
+  environment: Environment,
+  folder: string,
+  retry?: ClientOptions["retry"],
+): Found {
   const token = options.token ?? environment["SLIPWAY_TOKEN"] ?? "";
   const common = { readTimeoutMs: READ_TIMEOUT_MS, ...(token !== "" && { token }) };
   const named = namedAddress(options, environment);
@@ -52,7 +66,11 @@ export function findSlipway(options: ConnectionOptions, environment: Environment
   const atPort = portAddress(options);
   const isItsPort = atPort !== undefined && atPort === control && pid !== undefined && isAlive(pid);
   if (named !== undefined && !isItsPort)
-    return { client: new SlipwayClient({ url: named, ...common }), url: named, isHere: named === atPort };
+    return {
+      client: new SlipwayClient({ url: named, retry, ...common }),
+      url: named,
+      isHere: named === atPort,
+    };
   if (waitsFor !== undefined && pid !== undefined && isAlive(pid))
     throw new DatabaseError(
       "database_away",
@@ -96,8 +114,44 @@ function portAddress({ url, data, controlPort = "" }: ConnectionOptions): string
   return port === 0 ? undefined : `http://127.0.0.1:${port}`;
 }
 
-/** Whether the connection broke before the response arrived. Slipway may have accepted the request. */
+/** Whether a proxy responded that Slipway is unavailable. Slipway's own errors with these statuses have other codes. */
+export function isGatewayError(
+  error: unknown,
+): error is SlipwayError & { readonly code: "unexpected_answer" } {
+  return (
+    error instanceof SlipwayError &&
+    error.code === "unexpected_answer" &&
+    GATEWAY_STATUSES.includes(error.status)
+  );
+}
+
+/**
+ * Repeats a request while a proxy reports that Slipway is unavailable. The request must be safe to repeat, because a proxy
+ * responds in the same way if Slipway has accepted the request and then stopped. `onWait` is called before the first retry.
+ */
+export async function retryBehindProxy<Result>(
+  send: () => Promise<Result>,
+  onWait: (message: string) => void,
+  timeoutMs = REMOTE_RESTART_MS,
+): Promise<Result> {
+  for (let deadline: number | undefined; ; await sleep(RETRY_MS)) {
+    try {
+      return await send();
+    } catch (error) {
+      if (deadline === undefined && isGatewayError(error)) {
+        deadline = Date.now() + timeoutMs;
+        onWait(
+          `The proxy in front of Slipway returned ${error.status}. Waiting up to ${timeoutMs / 60_000} minutes for Slipway to restart.`,
+        );
+      }
+      if (deadline === undefined || Date.now() >= deadline || !isNotRunning(error)) throw error;
+    }
+  }
+}
+
+/** Whether the connection to Slipway, or a proxy's connection to it, may have broken after Slipway accepted the request. */
 export function isConnectionLost(error: unknown): boolean {
+  if (isGatewayError(error)) return true;
   const { code } = ((error instanceof TypeError && error.cause) || {}) as { readonly code?: unknown };
   return code === "UND_ERR_SOCKET" || code === "ECONNRESET";
 }
@@ -107,7 +161,7 @@ export function isConnectionLost(error: unknown): boolean {
  * is also true for the error.
  */
 export function isNotRunning(error: unknown): boolean {
-  if (error instanceof NotRunningError) return true;
+  if (error instanceof NotRunningError || isGatewayError(error)) return true;
   if (error instanceof SlipwayError) return error.status === STATUS_SOMEBODY_ELSE;
   // `fetch` throws this when it cannot connect.
   return error instanceof TypeError && error.cause !== undefined;

@@ -3,10 +3,17 @@ import { shownLine } from "@holdfast/ui/text";
 import { DatabaseError } from "../database/database-error.ts";
 import { BackupError } from "../platform/backup/backup-error.ts";
 import { dataDirectoryOf, UsageError } from "../platform/config.ts";
+import { SecretsKeyError } from "../secrets/key-file.ts";
 import { shownMessage } from "../text/report.ts";
 import { SlipwayError } from "../web/api/client.ts";
 import type { CommandContext } from "./command-context.ts";
-import { isConnectionLost, isNotRunning, namedAddress, NotRunningError } from "./connection.ts";
+import {
+  isConnectionLost,
+  isGatewayError,
+  isNotRunning,
+  namedAddress,
+  NotRunningError,
+} from "./connection.ts";
 import { ExitCode } from "./exit-code.ts";
 
 /** Prints why a command failed, with suggested fixes. Returns the exit code. */
@@ -24,8 +31,11 @@ export async function explainFailure(error: unknown, context: CommandContext): P
   }
   if (isNotRunning(error)) {
     const where = namedAddress(options, caller.environment);
+    const cause = isGatewayError(error)
+      ? `The proxy in front of Slipway${at(where)} returned ${error.status}.`
+      : `The connection to Slipway${at(where)} was lost.`;
     const absent = isConnectionLost(error)
-      ? `The connection to Slipway${at(where)} was lost. An accepted deployment, rollback or promotion continues, even after a restart. ` +
+      ? `${cause} An accepted deployment, rollback or promotion continues, even after a restart. ` +
         `Before you retry the command, check its status: ${context.command("status")}`
       : `Slipway is not running${at(where)}.`;
     const message = error instanceof NotRunningError ? error.message : absent;
@@ -44,7 +54,7 @@ export async function explainFailure(error: unknown, context: CommandContext): P
     const isOvertaken = error.code === "cancelled_by_user" || error.code === "superseded_by_newer";
     return isOvertaken ? ExitCode.overtaken : ExitCode.failed;
   }
-  if (error instanceof BackupError || error instanceof DatabaseError) {
+  if (error instanceof BackupError || error instanceof DatabaseError || error instanceof SecretsKeyError) {
     const [message = "", ...lines] = error.message.split("\n");
     say(message, error.code, lines);
     return ExitCode.failed;

@@ -4,7 +4,7 @@ import { flushCompileCache } from "node:module";
 import { UNDER_WAY } from "../model/deployment-status.ts";
 import { PRODUCTION } from "../model/production.ts";
 import type { BegunDeployment } from "../operations/deployments.ts";
-import { follow } from "../operations/follow.ts";
+import { failingWorkers, follow } from "../operations/follow.ts";
 import type { DeploymentView } from "../operations/views.ts";
 import { commandFlags, type Config } from "../platform/config.ts";
 import { lockData, type DataLock } from "../platform/data-lock.ts";
@@ -112,8 +112,7 @@ export class Foreground {
     isStarting = false;
     platform.images.servedAt(new URL(address).host);
     lock.describe({ ...facts, control: address, token });
-    const first = config.apiHost === undefined ? undefined : await platform.tokens.createFirst();
-    if (first !== undefined) view.print(`Dashboard and API token (shown only once): ${first.token}`);
+    if (config.apiHost !== undefined) await createFirstToken(platform, config.firstToken, view);
     const foreground = new Foreground({ config, command, terminal, view, lock, platform, api, address });
     onDeployment = (deployment) => void foreground.#show(deployment, "deploying");
     for (const deployment of early) onDeployment(deployment);
@@ -195,7 +194,7 @@ export class Foreground {
     return (await shown) === true;
   }
 
-  /** Shows a deployment until it finishes. Resolves with true if it is live. */
+  /** Shows a deployment until it finishes. Resolves with true if it is live and no worker keeps failing. */
   #show(deployment: Shown, verb: string): Promise<boolean> {
     const shown = this.#follow(deployment, verb).finally(() => this.#shown.delete(deployment.id));
     this.#shown.set(deployment.id, shown);
@@ -220,7 +219,7 @@ export class Foreground {
     const facts = { words: this.#words, url: platform.urlOf(host), logs: platform.directoryOf(id) };
     view.print(`\n${endReport(ended, { ...facts, above: view.recentOutput }, terminal.style)}\n`);
     if (ended.isLive) this.#welcome(project);
-    return ended.isLive;
+    return ended.isLive && failingWorkers(ended).length === 0;
   }
 
   /** Waits for a deployment without showing its steps, because too many deployments are already on screen. */
@@ -304,7 +303,7 @@ export class Foreground {
     const { platform, view } = this.#parts;
     const { host, environmentId } = await platform.views.place(project);
     const { outcome, from, to } = await platform.environments.rollBack(environmentId, { actor: "local" });
-    if (outcome === "switch") view.print(`Rolled back ${host} from ${from} to ${to}.`);
+    view.print(outcome === "switch" ? `Rolled back ${host} from ${from} to ${to}.` : `${to} stays live.`);
   }
 
   #complain(what: string, error: unknown): void {
@@ -325,6 +324,21 @@ export class Foreground {
     await platform.close({ keep: command.keepApps });
     lock.release();
   }
+}
+
+/** Creates the first token if there are no tokens. A token from `--first-token-file` is never printed. */
+async function createFirstToken(
+  { tokens }: Platform,
+  supplied: string | undefined,
+  view: ProgressView,
+): Promise<void> {
+  const first = await tokens.createFirst(supplied);
+  if (supplied === undefined) {
+    if (first !== undefined) view.print(`Dashboard and API token (shown only once): ${first.token}`);
+  } else if (!(await tokens.has(supplied)))
+    view.print(
+      "The token in --first-token-file is not valid, because other tokens exist. To create a token, run: slipway tokens create NAME",
+    );
 }
 
 /** Returns the registry's request handler. The registry module is loaded on the first request. */

@@ -230,7 +230,7 @@ describe("the command line", () => {
     await until(() => region.running.includes(second), "the start of the rollback");
     assert.equal(
       (await harness.run("cancel", "shop")).output.trim(),
-      `The rollback to ${second} was cancelled.`,
+      `The rollback to ${second} was cancelled.\n  live          ${first}\n  will be live  no change\n  abandoned     rollback to ${second}`,
     );
     assert.equal((await stuck).code, 3);
     assert.equal((await world.production()).live, first);

@@ -1,3 +1,4 @@
+import { planAfter, type EnvironmentPlan } from "../model/environment-plan.ts";
 import { PRODUCTION } from "../model/production.ts";
 import type { CanaryView } from "../operations/canary-view.ts";
 import type { ProjectView } from "../operations/views.ts";
@@ -13,6 +14,8 @@ export type Target =
       readonly live: string | undefined;
       readonly latest?: string | undefined;
       readonly canary?: CanaryView | undefined;
+      readonly plan?: EnvironmentPlan | undefined;
+      readonly competingSource?: string | undefined;
     }
   | { readonly kind: "deployment"; readonly id: string };
 
@@ -38,6 +41,8 @@ export async function findTarget(
     live: found.live,
     latest: found.latest?.id,
     canary: found.canary,
+    plan: found.plan,
+    competingSource: found.competingSource,
   };
 }
 
@@ -45,7 +50,7 @@ export async function findPlace(
   context: CommandContext,
   word: string | undefined,
   environment?: string,
-): Promise<{ readonly place: Required<PlaceName>; readonly live: string | undefined }> {
+): Promise<Extract<Target, { readonly kind: "environment" }>> {
   const target = await findTarget(context, word, environment);
   if (target.kind === "environment") return target;
   const projects = await context.client.projects();
@@ -70,6 +75,25 @@ export async function sayWhatComesFirst(context: CommandContext, target: Target)
   caller.printError(
     `Waiting for ${awaited} to go live or stop. To cancel it: ${context.command(`cancel ${awaited}`)}`,
   );
+}
+
+/** Runs a command whose response has no body, and returns the resulting plan of the target's environment. */
+export async function withPlan(
+  { client }: CommandContext,
+  target: Target,
+  command: () => Promise<void>,
+): Promise<EnvironmentPlan | undefined> {
+  const place =
+    target.kind === "environment" ? target.place : await client.deployment(target.id).catch(() => undefined); // The command itself reports a missing deployment.
+  const read = async (): Promise<EnvironmentPlan | undefined> => {
+    const project = (await client.projects()).find(({ name }) => name === place?.project);
+    return project?.environments.find(({ name }) => name === place?.environment)?.plan;
+  };
+  const before = await read();
+  await command();
+  // The command has succeeded, so a failure of this request must not be reported as its result.
+  const after = await read().catch(() => undefined);
+  return before && after && planAfter(before, after);
 }
 
 export function onlyOne(projects: readonly ProjectView[]): ProjectView {

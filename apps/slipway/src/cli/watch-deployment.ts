@@ -1,17 +1,19 @@
 import { DatabaseError } from "../database/database-error.ts";
-import { follow } from "../operations/follow.ts";
+import type { Planned } from "../model/environment-plan.ts";
+import { failingWorkers, follow } from "../operations/follow.ts";
 import type { DeploymentDetail } from "../operations/views.ts";
+import { displacementLines } from "../text/plan-report.ts";
 import { ProgressView } from "../text/progress-view.ts";
-import { deploymentTitle, earlierLines, endReport } from "../text/report.ts";
+import { deploymentTitle, earlierLines, endReport, shownMessage } from "../text/report.ts";
 import { SlipwayError } from "../web/api/client.ts";
 import { askAtInterrupt } from "./ask-at-interrupt.ts";
 import type { CommandContext } from "./command-context.ts";
-import { isNotRunning, NotRunningError } from "./connection.ts";
+import { isNotRunning, NotRunningError, REMOTE_RESTART_MS } from "./connection.ts";
 import { ExitCode } from "./exit-code.ts";
 import { addressOfPlace } from "./places.ts";
 
 const RECONNECT_MS = 500;
-/** How long to wait for Slipway to come back. A restart takes seconds, and scripts should not hang if Slipway stays down. */
+/** How long to wait for a local Slipway. A restart takes seconds, and scripts should not hang if Slipway stays down. */
 const PATIENCE_MS = 30_000;
 /**
  * The number of existing build log lines to show when watching starts. The limit is high enough to cover everything that a
@@ -20,11 +22,16 @@ const PATIENCE_MS = 30_000;
 const BUILD_LINES = 500;
 
 /** Prints how to check on a deployment that continues in the background. */
-export function answerBegun(context: CommandContext, begun: DeploymentDetail): void {
+export function answerBegun(context: CommandContext, begun: Planned<DeploymentDetail>): void {
   context.answer(begun, () =>
     [
       deploymentTitle(begun, "deploying", context.caller.terminal.style),
       `  ${context.command(`status ${begun.id}`)}`,
+      ...displacementLines(begun.plan),
+      // This step has the warnings about the environment's name.
+      ...begun.steps.flatMap(({ name, note }) =>
+        name === "environment" && note !== undefined ? `  ${shownMessage(note)}` : [],
+      ),
       ...earlierLines(begun, context.words),
     ].join("\n"),
   );
@@ -36,15 +43,18 @@ export function answerBegun(context: CommandContext, begun: DeploymentDetail): v
  */
 export async function watchDeployment(
   context: CommandContext,
-  begun: DeploymentDetail,
-  patienceMs = PATIENCE_MS,
+  begun: Planned<DeploymentDetail>,
+  patienceMs = context.slipway.isHere ? PATIENCE_MS : REMOTE_RESTART_MS,
 ): Promise<ExitCode> {
   const { terminal } = context.caller;
   const isShown = context.options.json !== true;
   const view = new ProgressView({ ...terminal, words: context.words, now: () => Date.now() });
   const stop = new AbortController();
   const { signal } = stop;
-  if (isShown) view.print(deploymentTitle(begun, "deploying", terminal.style));
+  if (isShown)
+    view.print(
+      [deploymentTitle(begun, "deploying", terminal.style), ...displacementLines(begun.plan)].join("\n"),
+    );
   const stopOutput = new AbortController();
   const output = isShown ? showBuild(context, begun.id, view, stopOutput.signal) : undefined;
   const interrupts = askAtInterrupt({ context, view, deployment: begun.id, leave: () => stop.abort() });
@@ -109,8 +119,9 @@ function leftAlone(context: CommandContext, id: string, signal: AbortSignal): Ex
   return ExitCode.interrupted;
 }
 
-function exitCodeOf({ status, liveAt }: DeploymentDetail): ExitCode {
-  if (status === "failed") return ExitCode.failed;
+function exitCodeOf(detail: DeploymentDetail): ExitCode {
+  const { status, liveAt } = detail;
+  if (status === "failed" || failingWorkers(detail).length > 0) return ExitCode.failed;
   return liveAt === undefined ? ExitCode.overtaken : ExitCode.ok;
 }
 
@@ -132,7 +143,7 @@ async function readPatiently(
   const say = (text: string): void => void (context.options.json !== true && view.print(`  ${text}`));
   for (;;) {
     try {
-      const detail = await context.client.deployment(id);
+      const detail = await context.client.withoutRetries().deployment(id);
       if (awaySince !== undefined) say("Reconnected to Slipway.");
       if (reason !== undefined) say("The database is available again.");
       return detail;
@@ -146,7 +157,7 @@ async function readPatiently(
         continue;
       }
       const outage = outageIn(error);
-      if (outage === undefined && !isNotRunning(error)) throw error;
+      if (outage === undefined && !isNotRunning(error) && !isUnrouted(error)) throw error;
       if (signal.aborted) return undefined;
       if (outage !== undefined && outage !== reason) say(`${outage} ${id} is waiting for the database.`);
       if (outage === undefined && awaySince === undefined)
@@ -160,6 +171,11 @@ async function readPatiently(
     // After a restart, Slipway has a new PID and possibly a new port.
     context.lookAgain();
   }
+}
+
+/** Some ingress controllers remove the route of a service without pods. The URL is right, because it has worked before. */
+function isUnrouted(error: unknown): boolean {
+  return error instanceof SlipwayError && error.code === "unexpected_answer" && error.status === 404;
 }
 
 function isTimeout(error: unknown): boolean {

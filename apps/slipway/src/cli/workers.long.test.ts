@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
 
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
@@ -100,6 +101,27 @@ describe("workers and one-off commands", { concurrency: 2 }, () => {
       app.diary(),
       [first, second].flatMap((id) => [`clock ${id} begins`, `clock ${id} ends`]),
     );
+  });
+
+  it("deploy exits with 1 and names a worker that cannot start", async () => {
+    await using data = new TestData();
+    const app = application({ keepsFiles: false });
+    await open(data, app.path);
+    const deploy = () =>
+      promisify(execFile)(process.execPath, [MAIN, "--data", data.directory, "deploy", app.path]);
+    assert.doesNotMatch((await deploy()).stdout, /The worker "clock" (fails|keeps)/);
+    app.set({ processes: { mail: "exit 3" } });
+    await assert.rejects(deploy(), {
+      code: 1,
+      stdout: /is live[^]*The worker "mail" (fails to start|keeps crashing)/,
+    });
+  });
+
+  it("--once exits with 1 if a worker cannot start", async () => {
+    await using data = new TestData();
+    const slipway = data.start(application({ processes: { mail: "exit 3" } }).path, "--once");
+    assert.equal(await slipway.exited, 1, slipway.output);
+    assert.match(slipway.output, /is live[^]*The worker "mail" (fails to start|keeps crashing)/);
   });
 
   it("a command sees the live files, receives bytes and arguments unchanged, and exits with its caller", async () => {

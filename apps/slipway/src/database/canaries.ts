@@ -1,10 +1,9 @@
 /** Reads and writes the state of canary rollouts. */
 
-import { endCanary, parseCanary, splitOf, type Canary } from "../model/canary.ts";
+import { parseCanary, splitOf, type Canary } from "../model/canary.ts";
 import type { EdgeCanary } from "../model/interfaces/edge.ts";
 import type { Change, Reader } from "./database.ts";
 import { appendEvent } from "./event-log.ts";
-import { endRequests } from "./requests.ts";
 
 export async function readCanary(reader: Reader, deployment: string): Promise<Canary | undefined> {
   const row = await reader
@@ -74,40 +73,28 @@ export async function runningCanary(reader: Reader, deployment: string): Promise
   return canary?.state === "running" ? canary : undefined;
 }
 
-/**
- * Takes all traffic from a running canary and prevents it from going live. The deployment's workflow then drains the canary
- * and cancels the deployment. Returns false if the rollout is not running.
- */
-export async function abortCanary(
-  change: Change,
-  deployment: string,
-  reason: string,
-  at: number,
-): Promise<boolean> {
-  const canary = await runningCanary(change, deployment);
-  if (canary === undefined) return false;
-  endCanary(canary, "aborted", reason);
-  await writeCanary(change, deployment, canary, at);
-  await endRequests(change, [{ id: deployment }], "cancelled");
-  return true;
-}
-
-/**
- * Removes the rollouts from the later requests that request `id` would yield to. A rollout can last for hours, so only another
- * canary deployment waits for it. Any other request continues, and the rollout restarts if that request replaces its baseline.
- */
-export async function withoutRollouts<Row extends { readonly id: string; readonly kind: string }>(
-  reader: Reader,
-  id: string,
-  later: readonly Row[],
-): Promise<readonly Row[]> {
-  if (later.every(({ kind }) => kind !== "deploy")) return later;
-  const own = await readCanary(reader, id);
-  if (own !== undefined && own.state !== "skipped") return later;
-  const others: Row[] = [];
-  for (const row of later) {
-    const state = (await readCanary(reader, row.id))?.state;
-    if (state !== "running" && state !== "rolled-back" && state !== "aborted") others.push(row);
+/** Returns a canary of the live version that a command has interrupted permanently, unless a newer deployment has been live. */
+export async function endedCanaryOf(reader: Reader, environment: string): Promise<string | undefined> {
+  const rows = await reader
+    .selectFrom("deployment")
+    .innerJoin("environment", "environment.id", "deployment.environmentId")
+    .select(["deployment.id", "deployment.canary", "deployment.liveAt", "deployment.supersededBy"])
+    .select("environment.liveId")
+    .where("environment.id", "=", environment)
+    .where((where) =>
+      where("deployment.liveAt", "is not", null).or(
+        "deployment.number",
+        "<=",
+        where.ref("environment.overruledUpTo"),
+      ),
+    )
+    .orderBy("deployment.number", "desc")
+    .execute();
+  for (const { id, canary: text, liveAt, supersededBy, liveId } of rows) {
+    if (liveAt !== null) break;
+    const canary = supersededBy === null ? parseCanary(text) : undefined;
+    if (canary?.baseline === liveId && (canary.state === "interrupted" || canary.isWithdrawn === true))
+      return id;
   }
-  return others;
+  return undefined;
 }

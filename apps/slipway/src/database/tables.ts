@@ -96,7 +96,7 @@ export interface EnvironmentTable {
   heldBy: string | null;
   heldReason: string | null;
   heldAt: Time | null;
-  /** Deployments up to this number were accepted before a promotion or a stop, and do not go live automatically. */
+  /** Deployments up to this number were accepted before a promotion, an abort or a stop, and do not go live automatically. */
   overruledUpTo: Generated<number>;
   readonly createdAt: Time;
 }
@@ -164,8 +164,8 @@ export interface DeploymentTable {
 }
 
 /**
- * A request in flight. See `requests.ts`. The request's workflow deletes the row, so the row can briefly outlive its
- * environment.
+ * A request in flight. See `model/request-order.ts`. The request's workflow deletes the row, so the row can briefly outlive
+ * its environment.
  */
 export interface RequestTable {
   /** The request ID. For a deploy request, this is the deployment ID. */

@@ -1,15 +1,8 @@
 import { isFinal, mayFollow, RUNNING, type DeploymentStatus } from "../model/deployment-status.ts";
-import type { FailureCode } from "../model/failure-codes.ts";
+import type { DeploymentFailure } from "../model/environment-state.ts";
 import { parsePlan } from "../model/plan.ts";
 import type { Change, Reader } from "./database.ts";
 import { appendEvent } from "./event-log.ts";
-
-export interface DeploymentFailure {
-  readonly code: FailureCode;
-  readonly message: string;
-  /** The log lines that explain the failure. */
-  readonly lines?: readonly string[];
-}
 
 export interface Transition {
   readonly deployment: string;
@@ -102,6 +95,22 @@ export async function hasReleased(reader: Reader, deployment: string): Promise<b
     .where("status", "=", "done")
     .executeTakeFirst();
   return step !== undefined;
+}
+
+/** Returns the newest deployment of the same environment that is newer than `deployment` and has started its release command. */
+export async function newerRelease(reader: Reader, deployment: string): Promise<string | undefined> {
+  const row = await reader
+    .selectFrom("deployment as own")
+    .innerJoin("deployment as newer", "newer.environmentId", "own.environmentId")
+    .innerJoin("step", "step.deploymentId", "newer.id")
+    .select("newer.id")
+    .where("own.id", "=", deployment)
+    .whereRef("newer.number", ">", "own.number")
+    .where("step.name", "=", "release")
+    .orderBy("newer.number", "desc")
+    .limit(1)
+    .executeTakeFirst();
+  return row?.id;
 }
 
 function replacedBy(newer: string): DeploymentFailure {

@@ -1,4 +1,4 @@
-/** Pure logic that decides which deployment receives an environment's traffic. `database/activate.ts` applies the decision. */
+/** Pure logic that decides which deployment receives an environment's traffic. The state machine applies the decision. */
 
 export type ActivationKind =
   /** A new deployment is ready to go live. */

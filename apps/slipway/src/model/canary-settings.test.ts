@@ -18,6 +18,15 @@ describe('the "canary" setting', () => {
     });
   });
 
+  it("has a deadline and its result", () => {
+    const rules = { maxWait: "5m", onInconclusive: "continue", clientErrorIncrease: 10 };
+    assert.deepEqual(parse({ steps: [STEP], ...rules }).limits, {
+      maxWaitMs: 300_000,
+      onInconclusive: "continue",
+      clientErrorIncrease: 10,
+    });
+  });
+
   it("names each mistake and its line", () => {
     for (const [canary, message, others] of [
       [[STEP], /"canary" must be an object, such as \{ "steps"/],
@@ -36,6 +45,8 @@ describe('the "canary" setting', () => {
         /unknown setting "constructor". Valid settings: steps, errorIncrease/,
       ],
       [{ steps: [STEP], errorIncrease: 0 }, /"canary.errorIncrease" must be a number of percentage points/],
+      [{ steps: [STEP], maxWait: 60 }, /"canary.maxWait" must be a duration.*but it is 60/],
+      [{ steps: [STEP], onInconclusive: "wait" }, /must be "rollback" or "continue"/],
       [{ steps: [STEP] }, /"keepsFiles": true forbids/, { keepsFiles: true }],
     ])
       assert.throws(() => parse(canary, others), { code: "settings_invalid", message });

@@ -4,10 +4,18 @@ import { formatDuration, parseDuration } from "@holdfast/sdk";
 
 import type { CanaryLimits } from "./canary-verdict.ts";
 
+/** The limits of the comparison, and the rules for a step that gets no verdict. */
+export interface CanaryRules extends CanaryLimits {
+  /** How long a step waits for a verdict after its duration has passed. */
+  readonly maxWaitMs: number;
+  /** The result of a step that has no verdict after `maxWaitMs`. */
+  readonly onInconclusive: "rollback" | "continue";
+}
+
 export interface CanarySettings {
   /** At least one step, with increasing percentages. */
   readonly steps: readonly { readonly percent: number; readonly durationMs: number }[];
-  readonly limits: Partial<CanaryLimits>;
+  readonly limits: Partial<CanaryRules>;
 }
 
 type Fault = (reason: string, ...path: readonly string[]) => Error;
@@ -25,6 +33,10 @@ const LIMITS: Readonly<Record<keyof CanaryLimits, readonly [(value: number) => b
     (value) => value > 0 && value < 100,
     "a number of percentage points between 0 and 100, such as 1",
   ],
+  clientErrorIncrease: [
+    (value) => value > 0 && value < 100,
+    "a number of percentage points between 0 and 100, such as 2",
+  ],
   latencyFactor: [(value) => value >= 1 && value <= 1_000, "a number from 1 to 1000, such as 1.5"],
   minRequests: [(value) => Number.isSafeInteger(value) && value > 0, "a positive whole number, such as 100"],
 };
@@ -32,10 +44,10 @@ const LIMITS: Readonly<Record<keyof CanaryLimits, readonly [(value: number) => b
 /** Returns undefined if the value is not an object. Throws the result of `fault` for any other mistake. */
 export function readCanary(value: unknown, fault: Fault): CanarySettings | undefined {
   if (!isObject(value)) return undefined;
-  const { steps: given, ...limits } = value;
+  const { steps: given, maxWait, onInconclusive, ...limits } = value;
   for (const [name, limit] of Object.entries(limits)) {
     if (!Object.hasOwn(LIMITS, name)) {
-      const known = ["steps", ...Object.keys(LIMITS)].join(", ");
+      const known = ["steps", ...Object.keys(LIMITS), "maxWait", "onInconclusive"].join(", ");
       throw fault(`"canary" has an unknown setting "${name}". Valid settings: ${known}.`, name);
     }
     const [isValid, expected] = LIMITS[name as keyof CanaryLimits];
@@ -50,7 +62,27 @@ export function readCanary(value: unknown, fault: Fault): CanarySettings | undef
     const name = `canary step ${steps.length + 1}`;
     steps.push(readStep(step, steps.at(-1)?.percent ?? 0, (reason) => reject(`${name} ${reason}.`)));
   }
-  return { steps, limits };
+  return { steps, limits: { ...limits, ...readDeadline(maxWait, onInconclusive, fault) } };
+}
+
+function readDeadline(maxWait: unknown, onInconclusive: unknown, fault: Fault): Partial<CanaryRules> {
+  const reject = (name: string, expected: string, value: unknown): Error =>
+    fault(`"canary.${name}" must be ${expected}, but it is ${JSON.stringify(value)}.`, name);
+  const maxWaitMs = readDuration(maxWait);
+  if (maxWait !== undefined && maxWaitMs === undefined)
+    throw reject("maxWait", 'a duration from one second to seven days, such as "1h"', maxWait);
+  if (onInconclusive !== undefined && onInconclusive !== "rollback" && onInconclusive !== "continue")
+    throw reject("onInconclusive", '"rollback" or "continue"', onInconclusive);
+  return {
+    ...(maxWaitMs !== undefined && { maxWaitMs }),
+    ...(onInconclusive !== undefined && { onInconclusive }),
+  };
+}
+
+/** Returns milliseconds, or undefined if the value is not a duration in the allowed range. */
+function readDuration(value: unknown): number | undefined {
+  const ms = typeof value === "string" ? parseDuration(value) : undefined;
+  return ms === undefined || ms < DURATION_MS_MIN || ms > DURATION_MS_MAX ? undefined : Math.ceil(ms);
 }
 
 function readStep(step: unknown, percentBefore: number, fault: Fault): CanarySettings["steps"][number] {
@@ -66,10 +98,10 @@ function readStep(step: unknown, percentBefore: number, fault: Fault): CanarySet
   if (typeof percent !== "number" || !Number.isInteger(percent) || percent < 1 || percent > PERCENT_MAX)
     throw fault(`must have a "percent" that is a whole number from 1 to ${PERCENT_MAX}`);
   if (percent <= percentBefore) throw fault('must have a higher "percent" than the previous step');
-  const ms = typeof duration === "string" ? parseDuration(duration) : undefined;
-  if (ms === undefined || ms < DURATION_MS_MIN || ms > DURATION_MS_MAX)
+  const durationMs = readDuration(duration);
+  if (durationMs === undefined)
     throw fault('must have a "duration" from one second to seven days, such as "10m"');
-  return { percent, durationMs: Math.ceil(ms) };
+  return { percent, durationMs };
 }
 
 /** Formats the steps, such as "5% for 10m, 50% for 1h". */

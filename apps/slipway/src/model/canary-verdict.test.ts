@@ -80,6 +80,25 @@ test("cancelled streams are healthy unless the canary has more of them", () => {
   );
 });
 
+test("client errors have their own limit", () => {
+  const rejecting = counts([4_750, 200, 20], [250, 401, 20]);
+  assert.deepEqual(
+    [{}, { clientErrorIncrease: 10 }, { errorIncrease: 5 }].map((limits) =>
+      verdictOf(LIVE, rejecting, limits),
+    ),
+    ["unhealthy", "healthy", "healthy"],
+  );
+});
+
+test("dropped WebSockets are compared with the other WebSockets, even if they are a small part of the requests", () => {
+  const dropping = (dropped) => ({ ...LIVE, sockets: 50, droppedSockets: dropped, incomplete: dropped });
+  assert.match(compareVersions(dropping(1), dropping(50)).reason, /^The canary dropped 50 of 50 WebSockets/);
+  assert.deepEqual(
+    [verdictOf(dropping(1), dropping(50)), verdictOf(dropping(48), dropping(50))],
+    ["unhealthy", "healthy"],
+  );
+});
+
 test("the reason mentions the requests that hang", () => {
   const { reason } = compareVersions(LIVE, { ...emptyCounts(), inFlight: 55 });
   assert.match(reason, /0 of the 100 required requests\. It has not responded to 55 more\.$/);

@@ -1,7 +1,8 @@
 /** The stored state of a canary rollout, and the pure rules that advance it. See docs/slipway/canary.md. */
 
-import type { CanarySettings } from "./canary-settings.ts";
-import { compareVersions, withoutWarmUp, type CanaryLimits, type Comparison } from "./canary-verdict.ts";
+import { failureRatesText } from "./canary-evidence.ts";
+import type { CanaryRules, CanarySettings } from "./canary-settings.ts";
+import { compareVersions, withoutWarmUp, type Comparison } from "./canary-verdict.ts";
 import type { EdgeCanary } from "./interfaces/edge.ts";
 import { addCounts, emptyCounts, type TrafficCounts } from "./traffic-counts.ts";
 
@@ -9,7 +10,7 @@ export type CanaryState =
   /** The deployment is starting and receives no traffic yet. */
   | "pending"
   | "running"
-  /** Every step was healthy. */
+  /** Every step was healthy, or was allowed to continue without a verdict. */
   | "passed"
   /** A user ended the rollout in favor of the new version. */
   | "promoted"
@@ -35,10 +36,14 @@ export interface Canary {
   pausedBy?: string | undefined;
   /** Why the canary's instances currently prevent the rollout from advancing. */
   problem?: string | undefined;
-  readonly limits: Partial<CanaryLimits>;
+  readonly limits: Partial<CanaryRules>;
   readonly steps: readonly CanaryStep[];
   /** The index of the current step, or of the step in which the rollout ended. */
   current: number;
+  /** The environment's requests before the release command. Null without such a command, and undefined until it is read. */
+  beforeRelease?: TrafficCounts | null;
+  /** See `EdgeCanary.spreadsRegions`. */
+  spreadsRegions?: true;
   /** The time of the last event that reported new counts. */
   announcedAt?: number;
 }
@@ -61,6 +66,10 @@ export interface CanaryStep {
   measuredAt?: number;
   /** True once `durationMs` has passed since `startedAt`. */
   isOverdue?: true;
+  /** The time since which the overdue step has waited for a verdict. Undefined during a pause. */
+  waitingSince?: number | undefined;
+  /** True if the step reached its deadline without a verdict. */
+  isInconclusive?: true;
   /** The latest comparison in each region with traffic. */
   evidence: readonly RegionEvidence[];
   /** The counts behind `evidence`. Kept only while samples can still arrive. */
@@ -97,6 +106,12 @@ export interface Measurement extends Period {
 
 /** The shortest length of `RegionCounts.recent`. In a shorter period, a single stall could cause a rollback. */
 const RECENT_MS_MIN = 300_000;
+/** The number of requests after which the distribution over the regions is meaningful. */
+const DISTRIBUTION_REQUESTS = 100;
+/** A region lacks traffic if it receives less than this part of an equal share. */
+const REGION_SHARE_MIN = 0.25;
+/** By default, an overdue step waits for another `durationMs`, but at least this long. */
+const WAIT_MS_MIN = 3_600_000;
 
 /** Returns the steps of a rollout. Each region goes through all configured steps before the next region starts. */
 export function stepsOf({ steps }: CanarySettings, regions: readonly string[]): readonly CanaryStep[] {
@@ -118,18 +133,33 @@ export function deploymentOfStep(step: string): string {
 
 /** Returns the canary's share of traffic. A region that has completed its steps keeps its last percentage. */
 export function splitOf(deployment: string, canary: Canary): EdgeCanary | undefined {
-  const { state, steps, current } = canary;
+  const { state, steps, current, spreadsRegions } = canary;
   if (state !== "running" && state !== "passed" && state !== "promoted") return undefined;
   if (canary.isWithdrawn === true) return undefined;
   const percent = Object.fromEntries(steps.slice(0, current + 1).map((step) => [step.region, step.percent]));
-  return { deployment, step: stepId(deployment, canary, current), percent };
+  return {
+    deployment,
+    step: stepId(deployment, canary, current),
+    percent,
+    ...(spreadsRegions && { spreadsRegions }),
+  };
 }
 
-/**
- * Adds a measurement to a running rollout, and rolls back if the result is unhealthy. A late measurement of the previous step
- * counts for that step and can still cause a rollback. Older measurements are ignored.
- */
-export function addMeasurement(deployment: string, canary: Canary, more: Measurement, now: number): void {
+/** Adds the measurements that have arrived together to a running rollout, and rolls back if the result is unhealthy. */
+export function addMeasurements(
+  deployment: string,
+  canary: Canary,
+  all: readonly Measurement[],
+  now: number,
+): void {
+  for (const measurement of all) addMeasurement(deployment, canary, measurement, now);
+  // Each measurement covers one region, so the distribution is known only after the last one.
+  const step = canary.steps[canary.current];
+  if (step !== undefined && lacksTraffic(canary, step)) canary.spreadsRegions = true;
+}
+
+/** A late measurement of the previous step counts for that step and can still cause a rollback. Older ones are ignored. */
+function addMeasurement(deployment: string, canary: Canary, more: Measurement, now: number): void {
   const { region } = more;
   const index = [canary.current, canary.current - 1].find(
     (each) => stepId(deployment, canary, each) === more.step,
@@ -143,10 +173,9 @@ export function addMeasurement(deployment: string, canary: Canary, more: Measure
   const { counts = [] } = step;
   const sum: RegionCounts = counts.find((each) => each.region === region) ?? { region, ...emptyPeriod() };
   const { durationMs } = step;
-  const recentMs = Math.max(durationMs, RECENT_MS_MIN);
   // The late requests of the previous step are mostly slow ones, so they must not be compared on their own.
   if (index === canary.current && sum.measuredMs >= durationMs) {
-    if (sum.recent === undefined || sum.recent.measuredMs >= recentMs) sum.recent = emptyPeriod();
+    if (sum.recent === undefined || sum.recent.measuredMs >= recentMsOf(step)) sum.recent = emptyPeriod();
     addPeriod(sum.recent, more);
   }
   // The canary has already warmed up in the regions that have completed their steps.
@@ -155,29 +184,55 @@ export function addMeasurement(deployment: string, canary: Canary, more: Measure
   addPeriod(sum, { ...more, live: warm(more.live), canary: warm(more.canary) });
   step.counts = counts.includes(sum) ? counts : [...counts, sum];
   // Compare all regions again, because the verdicts depend on the progress.
-  step.evidence = step.counts.map((each) => {
-    const { recent } = each;
-    // A region that has completed its steps makes progress even while the step's own region has no traffic.
-    const progress = Math.max(step.measuredMs, each.measuredMs) / durationMs;
-    const whole = {
-      region: each.region,
-      ...compareVersions(each.live, each.canary, canary.limits, progress),
-    };
-    if (recent === undefined || whole.verdict === "unhealthy") return whole;
-    const late = compareVersions(recent.live, recent.canary, canary.limits, recent.measuredMs / recentMs);
-    const reason = `This comparison covers the most recent requests. ${late.reason}`;
-    return late.verdict === "unhealthy" ? { ...whole, ...late, reason } : whole;
-  });
+  step.evidence = step.counts.map((each) => compareRegion(canary, step, each));
   const failed = step.evidence.find(({ verdict }) => verdict === "unhealthy");
   if (failed === undefined) return;
-  const percent =
-    canary.steps.slice(0, canary.steps.indexOf(step) + 1).findLast((each) => each.region === failed.region)
-      ?.percent ?? 0;
+  const percent = percentIn(canary, step, failed.region);
   endCanary(
     canary,
     "rolled-back",
     `The canary was rolled back, because it was unhealthy in ${failed.region} at ${percent}%. ${failed.reason}`,
   );
+}
+
+function compareRegion(canary: Canary, step: CanaryStep, counts: RegionCounts): RegionEvidence {
+  const { limits, beforeRelease: before } = canary;
+  const { region, recent } = counts;
+  const percent = percentIn(canary, step, region);
+  const release = before ? { before, after: totalOf(step.counts ?? []) } : undefined;
+  // A region that has completed its steps makes progress even while the step's own region has no traffic.
+  const progress = Math.max(step.measuredMs, counts.measuredMs) / step.durationMs;
+  const whole = {
+    region,
+    ...compareVersions(counts.live, counts.canary, limits, progress, { percent, release }),
+  };
+  if (recent === undefined || whole.verdict === "unhealthy") return whole;
+  const late = compareVersions(recent.live, recent.canary, limits, recent.measuredMs / recentMsOf(step));
+  const reason = `This comparison covers the most recent requests. ${late.reason}`;
+  return late.verdict === "unhealthy" ? { ...whole, ...late, reason } : whole;
+}
+
+function recentMsOf({ durationMs }: CanaryStep): number {
+  return Math.max(durationMs, RECENT_MS_MIN);
+}
+
+/** Returns the canary's percentage in a region during a step. */
+function percentIn({ steps }: Canary, step: CanaryStep, region: string): number {
+  return steps.slice(0, steps.indexOf(step) + 1).findLast((each) => each.region === region)?.percent ?? 0;
+}
+
+/** Returns true if almost all requests go to other regions than the step's, as they do if there are few client addresses. */
+function lacksTraffic({ steps }: Canary, { region, counts = [] }: CanaryStep): boolean {
+  const all = totalOf(counts).requests;
+  const own = totalOf(counts.filter((each) => each.region === region)).requests;
+  const regions = new Set([...steps, ...counts].map((each) => each.region)).size;
+  return all >= DISTRIBUTION_REQUESTS && own < (REGION_SHARE_MIN * all) / regions;
+}
+
+function totalOf(periods: readonly Period[]): TrafficCounts {
+  const total = emptyCounts();
+  for (const { live, canary } of periods) for (const counts of [live, canary]) addCounts(total, counts);
+  return total;
 }
 
 export function emptyPeriod(): Period {
@@ -197,30 +252,95 @@ export function evidenceOf({ evidence, region }: CanaryStep): RegionEvidence | u
 
 /**
  * Continues with the next step if the current one is complete and the canary is healthy. Rolls back if `problem` is fatal.
- * Returns true if the state has changed.
+ * Decides a step that has reached its deadline. Returns true if the state has changed.
+ *
+ * `observedSince` is the time since which the caller has followed the step without interruption. The wait for a verdict starts
+ * again at that time, so that an outage of Slipway cannot use it up.
  */
-export function advanceCanary(canary: Canary, now: number, problem: InstanceProblem | undefined): boolean {
-  const { steps, current } = canary;
-  const [previous, step, next] = [steps[current - 1], steps[current], steps[current + 1]];
+export function advanceCanary(
+  canary: Canary,
+  now: number,
+  problem: InstanceProblem | undefined,
+  observedSince: number,
+): boolean {
+  const step = canary.steps[canary.current];
   if (canary.state !== "running" || step === undefined) return false;
-  const isComplete = step.measuredMs >= step.durationMs && evidenceOf(step)?.verdict === "healthy";
+  const isPaused = canary.pausedBy !== undefined;
+  const isHealthy = problem === undefined && evidenceOf(step)?.verdict === "healthy";
+  const isOverdue = now >= dueAt(step);
+  const waitingSince = isOverdue && !isPaused ? Math.max(step.waitingSince ?? now, observedSince) : undefined;
   if (problem?.isFatal === true)
     endCanary(canary, "rolled-back", `The canary was rolled back. ${problem.reason}`);
   else if (canary.problem !== problem?.reason) canary.problem = problem?.reason;
-  else if (!isComplete || canary.pausedBy !== undefined || problem !== undefined) {
-    if (step.isOverdue === true || now < dueAt(step)) return false;
-    step.isOverdue = true;
-  } else if (next === undefined) endCanary(canary, "passed", "The canary was healthy in every step.");
-  else {
-    if (previous !== undefined) previous.counts = undefined;
-    next.startedAt = now;
-    canary.current += 1;
-  }
+  else if (isHealthy && !isPaused && step.measuredMs >= step.durationMs) passStep(canary, now);
+  else if (step.waitingSince !== waitingSince || (isOverdue && step.isOverdue !== true))
+    Object.assign(step, { waitingSince }, isOverdue && { isOverdue });
+  else if (waitingSince === undefined || now < deadlineOf(canary, step)) return false;
+  else if (isHealthy) passStep(canary, now);
+  else endWithoutVerdict(canary, step, now);
   return true;
 }
 
-export function dueAt({ startedAt = 0, durationMs }: CanaryStep): number {
+function passStep(canary: Canary, now: number): void {
+  const { steps, current } = canary;
+  const [previous, next] = [steps[current - 1], steps[current + 1]];
+  if (next === undefined) {
+    const unverified = steps.filter(({ isInconclusive }) => isInconclusive === true).length;
+    const reason =
+      unverified === 0
+        ? "The canary was healthy in every step."
+        : `The canary had no verdict in ${unverified} of ${steps.length} steps. It continued, because "onInconclusive" is "continue".`;
+    return endCanary(canary, "passed", reason);
+  }
+  if (previous !== undefined) previous.counts = undefined;
+  next.startedAt = now;
+  canary.current += 1;
+}
+
+function endWithoutVerdict(canary: Canary, step: CanaryStep, now: number): void {
+  step.isInconclusive = true;
+  if (resultAtDeadline(canary, step) === "continue") return passStep(canary, now);
+  const reason = canary.problem ?? evidenceOf(step)?.reason ?? `No requests were measured in ${step.region}.`;
+  endCanary(
+    canary,
+    "rolled-back",
+    `The canary was rolled back, because its step at ${step.percent}% in ${step.region} had no verdict at its deadline. ${reason}`,
+  );
+}
+
+/** Returns what happens if the step's deadline arrives in the current state. */
+export function resultAtDeadline(canary: Canary, step: CanaryStep): CanaryRules["onInconclusive"] {
+  if (canary.problem !== undefined) return "rollback";
+  const evidence = evidenceOf(step);
+  if (evidence?.verdict === "healthy") return "continue";
+  const { requests = 0, serverErrors = 0 } = evidence?.canary ?? {};
+  return serverErrors * 2 > requests ? "rollback" : (canary.limits.onInconclusive ?? "rollback");
+}
+
+function dueAt({ startedAt = 0, durationMs }: CanaryStep): number {
   return startedAt + durationMs;
+}
+
+/** Returns the time at which a step that is not paused ends at the latest. */
+export function deadlineOf({ limits }: Canary, step: CanaryStep): number {
+  return (step.waitingSince ?? dueAt(step)) + (limits.maxWaitMs ?? Math.max(step.durationMs, WAIT_MS_MIN));
+}
+
+/** Returns the next time at which `advanceCanary` can change the state without new input, if there is one. */
+export function nextCheckAt(canary: Canary, step: CanaryStep): number | undefined {
+  if (step.isOverdue !== true) return dueAt(step);
+  return step.waitingSince === undefined ? undefined : deadlineOf(canary, step);
+}
+
+/** Describes a step that has passed, in one line. */
+export function stepNote(step: CanaryStep): string {
+  const result = step.isInconclusive === true ? "no verdict at the deadline" : "healthy";
+  const { canary, live } = evidenceOf(step) ?? {};
+  if (canary === undefined || live === undefined) return `${result}: no requests`;
+  const { requests, excluded = 0 } = canary;
+  const exclusion =
+    excluded === 0 ? "" : `; ${excluded} requests of very active or failing clients were not compared`;
+  return `${result}: ${requests} requests, ${failureRatesText(canary, live)}${exclusion}`;
 }
 
 export function endCanary(canary: Canary, state: CanaryState, reason: string): void {

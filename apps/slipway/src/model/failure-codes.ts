@@ -131,9 +131,20 @@ export const FAILURES = {
     isRetryable: true,
   },
   files_left_behind: {
-    meaning: "The live version stores files in its working directory, which an image cannot access.",
-    hint: 'First deploy a version without an image ("dockerfile": false in slipway.json) that moves the files to DATA_DIR. To deploy without the files, set "keepsFiles": false.',
+    meaning: "The live version stores files in a location that the new version cannot access.",
+    hint: 'For a VOLUME, declare it in the new image too. For a working directory, first deploy a version without an image ("dockerfile": false in slipway.json) that moves the files to DATA_DIR. For a cluster, copy the files to a volume claim. "keepsFiles": false skips this check: the new version then starts without these files, while the live version is still running.',
     isRetryable: false,
+  },
+  files_conflict: {
+    meaning: "The canary and the live version wrote files with the same path to their working directories.",
+    hint: "Copy any data that you need from the canary's files. Then deploy with --skip-canary, which gives the new version the live version's files.",
+    isRetryable: false,
+  },
+  files_in_use: {
+    meaning:
+      "The version could not receive the working directory's files, because another version, such as a canary, is running.",
+    hint: "Cancel or stop the other version, or wait until it has ended. Then repeat the command.",
+    isRetryable: true,
   },
   volume_in_use: {
     meaning:
@@ -181,9 +192,14 @@ export const FAILURES = {
     hint: "The live version has all traffic. Check the comparison and the logs, fix the release, then deploy again.",
     isRetryable: false,
   },
+  canary_inconclusive: {
+    meaning: "A canary step had no verdict at its deadline, so Slipway rolled the canary back.",
+    hint: 'The live version has all traffic. Deploy again when there is more traffic, raise "percent" or "maxWait", or set "onInconclusive" to "continue".',
+    isRetryable: false,
+  },
   canary_unavailable: {
     meaning: "The new version cannot be compared with the live version.",
-    hint: 'Deploy with --skip-canary, or remove "canary" from slipway.json. If the versions can share their files, set "keepsFiles" to false.',
+    hint: 'Deploy with --skip-canary, or remove "canary" from slipway.json. Both keep all persistent files. Set "keepsFiles" to false only if all data is in DATA_DIR and two versions can write to it concurrently, because the new version then starts without the files in the working directory.',
     isRetryable: false,
   },
   superseded_by_newer: {

@@ -17,7 +17,7 @@ export interface GateFacts {
    * rollback from going live automatically.
    */
   readonly isHeld: boolean;
-  /** True if an earlier deployment can go live again. */
+  /** True if a rollback has a target: an earlier deployment that can go live again, or the live one during a canary. */
   readonly hasEarlier: boolean;
   readonly isProjectDeleted: boolean;
   /** True if a rollback, promotion or restart to this deployment is in flight. */

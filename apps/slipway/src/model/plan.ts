@@ -3,7 +3,7 @@ import { TerminalError } from "@holdfast/sdk";
 import { DEFAULT_SETTINGS, type AppSettings } from "./app-settings.ts";
 import type { PortGuess } from "./image-ports.ts";
 import type { Built, ImageConfig } from "./interfaces/builder.ts";
-import type { InstanceSpec, Region } from "./interfaces/region.ts";
+import type { InstanceSpec, Region, ResourceRequests } from "./interfaces/region.ts";
 import { resolvePatch } from "./patch/resolve-patch.ts";
 import type { Discovery } from "./service-discovery.ts";
 import { labelsOf, type Worker } from "./workers.ts";
@@ -34,6 +34,11 @@ export interface Plan {
   readonly regions: readonly string[];
   /** Set if one of the regions had edge replicas when the deployment was planned. */
   readonly discovery?: Discovery;
+  /**
+   * The default resource requests by region name. They are fixed when the deployment is planned, because a later change
+   * would restart its pods.
+   */
+  readonly defaultRequests?: Readonly<Record<string, ResourceRequests>>;
 }
 
 /**
@@ -85,7 +90,7 @@ export function needsImage(region: string): TerminalError {
 
 /** Returns the part of an instance spec that only clusters need. */
 export function clusterTermsOf(
-  { image, imageConfig, patchWarnings, discovery, settings: { kubernetes: patch } }: Plan,
+  { image, imageConfig, patchWarnings, discovery, defaultRequests, settings: { kubernetes: patch } }: Plan,
   { project, environment }: { readonly project: string; readonly environment: string },
 ): Pick<InstanceSpec, "cluster"> {
   if (image === undefined) return {};
@@ -96,6 +101,7 @@ export function clusterTermsOf(
       place: `${project}/${environment}`,
       ...patched,
       ...(discovery && { discovery }),
+      ...(defaultRequests && { defaultRequests }),
     },
   };
 }

@@ -64,15 +64,21 @@ export function nameWarning(
   all: readonly NamedEnvironment[],
 ): string | undefined {
   const label = hostLabel(given);
-  const holder = all.find((each) => each.name === label);
-  const owner = holder && ownerOf(holder);
   if (name === PRODUCTION)
     return given.toLowerCase() === PRODUCTION
       ? undefined
       : `"${given}" is treated as the environment "${PRODUCTION}".`;
-  if (owner === undefined || owner === null || owner === given) return undefined;
-  if (name === label)
-    return `The preview "${name}" was created for "${owner}", and this deployment replaces what runs there. For a separate preview, choose another name.`;
-  if (all.some((each) => each.name === name)) return undefined;
+  const used = all.find((each) => each.name === name);
+  if (used !== undefined) {
+    const owner = ownerOf(used);
+    if (owner === given || (given === name && (owner === null || hostLabel(owner) !== name)))
+      return undefined;
+    if (owner === null)
+      return `"${given}" is treated as the existing preview "${name}", and shares its variables and files.`;
+    return `The preview "${name}" was created for "${owner}", and "${given}" shares its live version, variables and files. For a separate preview, choose another name.`;
+  }
+  const holder = all.find((each) => each.name === label);
+  const owner = (holder && ownerOf(holder)) ?? undefined;
+  if (owner === undefined) return undefined;
   return `The preview "${label}" belongs to "${owner}", so "${given}" gets the separate preview "${name}", with its own variables and files.`;
 }

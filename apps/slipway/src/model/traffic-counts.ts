@@ -9,8 +9,18 @@ const GROWTH = 1.09;
 const BUCKETS = 169;
 const STATUS_CLIENT_ERROR = 400;
 const STATUS_SERVER_ERROR = 500;
-const CANARY_COUNTS = ["inFlight", "abandoned", "cancelled"] as const;
+const CANARY_COUNTS = [
+  "inFlight",
+  "abandoned",
+  "cancelled",
+  "cutOff",
+  "incomplete",
+  "sockets",
+  "droppedSockets",
+  "cookieFailures",
+] as const;
 
+/** The optional fields are set only for a route with a canary. Edge replicas of earlier versions omit some of them. */
 export interface TrafficCounts {
   requests: number;
   clientErrors: number;
@@ -18,14 +28,28 @@ export interface TrafficCounts {
   /** The number of requests in each latency bucket. Empty buckets at the end may be omitted. */
   readonly latency: number[];
   /**
-   * The change in the number of requests that were sent to an instance and are not in `requests` yet. It can be negative. The
-   * sum over all samples is the number of requests in flight. Set only for a route with a canary.
+   * The change in the number of requests that wait for an instance's response, or for the rest of a stalled body. It can be
+   * negative. The sum over all samples is the number of requests in flight.
    */
   inFlight?: number;
-  /** The client errors in which the client disconnected while it waited for an instance. Set only for a route with a canary. */
+  /** The client errors in which the client disconnected while it waited for an instance. */
   abandoned?: number;
-  /** The gRPC calls that their clients cancelled after a message. Set only for a route with a canary. */
+  /** The gRPC calls that their clients cancelled after a message. */
   cancelled?: number;
+  /** The server errors in which the instance aborted a response body. The traffic history does not include them. */
+  cutOff?: number;
+  /** The response bodies that hung or that their clients left, and `droppedSockets`. */
+  incomplete?: number;
+  /** The WebSockets that were opened. */
+  sockets?: number;
+  /** The WebSockets that the instance ended abnormally. */
+  droppedSockets?: number;
+  /** The failures, of any kind, of clients that have the canary cookie. */
+  cookieFailures?: number;
+  /** The clients that were excluded for their failures, as a hexadecimal bit set of cookie positions. */
+  failingClients?: string;
+  /** The part of these counts that is not compared. Set in sums, not in samples. */
+  excluded?: TrafficCounts;
 }
 
 /** Requests to one environment in the interval that starts at `at`. Several samples of the same interval add up. */
@@ -41,6 +65,8 @@ export interface TrafficSample extends TrafficCounts {
    * place, and incomplete responses. Another sample counts the responses, so the traffic history skips this one.
    */
   readonly isFallback?: true;
+  /** True if the canary comparison leaves these requests out, to limit the weight of their clients. */
+  readonly isExcluded?: true;
 }
 
 /** The version that a sample counts for during a canary release. */
@@ -84,6 +110,36 @@ export function addCounts(sum: TrafficCounts, more: TrafficCounts): void {
   for (const name of CANARY_COUNTS) if (more[name] !== undefined) sum[name] = (sum[name] ?? 0) + more[name];
   for (let bucket = 0; bucket < more.latency.length; bucket++)
     sum.latency[bucket] = (sum.latency[bucket] ?? 0) + (more.latency[bucket] ?? 0);
+  if (more.failingClients !== undefined) addFailingClients(sum, BigInt(`0x${more.failingClients}`));
+  if (more.excluded !== undefined) addCounts((sum.excluded ??= emptyCounts()), more.excluded);
+}
+
+/** A set instead of a number, because several edge replicas can report the same client. */
+export function addFailingClients(counts: TrafficCounts, bits: bigint): void {
+  counts.failingClients = (BigInt(`0x${counts.failingClients ?? 0}`) | bits).toString(16);
+}
+
+export function failingClientCount({ failingClients = "0" }: TrafficCounts): number {
+  return BigInt(`0x${failingClients}`).toString(2).replaceAll("0", "").length;
+}
+
+/** Returns the counts that the canary comparison uses. */
+export function withoutExcluded({ excluded, ...all }: TrafficCounts): TrafficCounts {
+  if (excluded === undefined) return all;
+  const latency = all.latency.map((count, bucket) => count - (excluded.latency[bucket] ?? 0));
+  const rest = { ...all, latency };
+  for (const name of ["requests", "clientErrors", "serverErrors", ...CANARY_COUNTS] as const)
+    rest[name] = (all[name] ?? 0) - (excluded[name] ?? 0);
+  return rest;
+}
+
+/** Returns the counts with only the requests whose latency was measured. A canary step does not measure it during the warm-up. */
+export function timed(counts: TrafficCounts): TrafficCounts {
+  return { ...counts, requests: sumOf(counts.latency) };
+}
+
+export function sumOf(numbers: readonly number[]): number {
+  return numbers.reduce((sum, each) => sum + each, 0);
 }
 
 /**

@@ -2,7 +2,7 @@ const SHOWN_MAX = 3;
 
 /** Describes files that a container will lose. The result is the predicate of a sentence, starting with "wrote". */
 export function unsavedFilesText(paths: readonly string[]): string {
-  return `wrote files that are lost when the container stops: ${listPaths(paths)}. To keep data, write it to DATA_DIR or a VOLUME`;
+  return `wrote files that are lost when the container stops: ${listPaths(paths)}. To keep data, copy it out of the running container, and write it to DATA_DIR or a VOLUME`;
 }
 
 /** Quotes the first few paths for a message. */

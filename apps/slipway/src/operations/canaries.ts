@@ -1,10 +1,10 @@
-import { standingOf } from "../database/activate.ts";
 import { recordDeed } from "../database/audit.ts";
-import { readCanary, runningCanary, writeCanary } from "../database/canaries.ts";
+import { runningCanary, writeCanary } from "../database/canaries.ts";
 import type { Change, Reader } from "../database/database.ts";
-import { endRequests, findRequest } from "../database/requests.ts";
-import { endCanary } from "../model/canary.ts";
+import { dispatch, readState } from "../database/environment-state.ts";
+import { findRequest } from "../database/requests.ts";
 import { UNDER_WAY } from "../model/deployment-status.ts";
+import { canCompare } from "../model/request-order.ts";
 import { instanceProblem } from "../workflows/canary-health.ts";
 import { until } from "../workflows/precedence.ts";
 import { canaryView, type CanaryAction, type CanaryView } from "./canary-view.ts";
@@ -60,39 +60,42 @@ export class Canaries {
     { actor, reason, ...guard }: Intent,
   ): Promise<CanaryResult["outcome"]> {
     const at = this.#core.clock.now();
-    const { view, status, environmentId, liveId } = await this.#find(change, deployment);
+    const { view, status, environmentId } = await this.#find(change, deployment);
     await requireRevision(change, environmentId, guard);
     if (DONE[action].includes(view.state)) return "unchanged";
     const reject = (why: string): RefusedError =>
       new RefusedError("conflict", `Cannot ${action} the canary ${deployment}. ${why}`);
-    const isInFlight =
-      UNDER_WAY.includes(status) && (await findRequest(change, deployment))?.endedAs === null;
-    const abortsYielded = action === "abort" && isInFlight && view.state === "interrupted";
-    const canary = await (abortsYielded ? readCanary : runningCanary)(change, deployment);
-    if (canary === undefined) {
-      const advice =
-        action === "abort" && isInFlight
-          ? ` To cancel the deployment, run \`slipway cancel ${deployment}\`.`
-          : "";
-      throw reject(`Its rollout is not running. ${view.summary}${advice}`);
-    }
-    const explained = reason === undefined ? "" : ` Reason: ${reason}`;
+    const notRunning = `Its rollout is not running. ${view.summary}`;
+    const ending = (verb: string) => ({
+      deployment,
+      reason: `The canary was ${verb} by ${actor}.${reason === undefined ? "" : ` Reason: ${reason}`}`,
+    });
     if (action === "abort") {
-      endCanary(canary, "aborted", `The canary was aborted by ${actor}.${explained}`);
-      await endRequests(change, [{ id: deployment }], "cancelled");
+      if (!(await dispatch(change, environmentId, "abort", ending("aborted"), at))) {
+        const isInFlight =
+          UNDER_WAY.includes(status) && (await findRequest(change, deployment))?.endedAs === null;
+        throw reject(
+          notRunning + (isInFlight ? ` To cancel the deployment, run \`slipway cancel ${deployment}\`.` : ""),
+        );
+      }
     } else {
-      const request = { id: deployment, kind: "deploy", deployment, actor, isRecorded: true } as const;
-      const { state } = await standingOf(change, environmentId, request, at);
-      if (state !== "first" || liveId !== canary.baseline)
+      const canary = await runningCanary(change, deployment);
+      if (canary === undefined) throw reject(notRunning);
+      if (!canCompare(await readState(change, environmentId), deployment, at))
         throw reject("Another request is interrupting its rollout.");
       if (action === "promote") {
         const problem = await instanceProblem(this.#core, change, deployment);
         if (problem !== undefined)
           throw reject(`${problem.reason} Retry when the canary is healthy, or abort it.`);
-        endCanary(canary, "promoted", `The canary was promoted by ${actor}.${explained}`);
-      } else canary.pausedBy = action === "pause" ? actor : undefined;
+        await dispatch(change, environmentId, "promoteCanary", ending("promoted"), at);
+      } else
+        await writeCanary(
+          change,
+          deployment,
+          { ...canary, pausedBy: action === "pause" ? actor : undefined },
+          at,
+        );
     }
-    await writeCanary(change, deployment, canary, at);
     const detail = reason === undefined ? {} : { reason };
     await recordDeed(change, { at, actor, action: `canary ${action}`, target: deployment, detail });
     return "changed";
@@ -106,7 +109,7 @@ export class Canaries {
         return { isMet: liveId === deployment };
       const why =
         status === "building" || status === "deploying"
-          ? "It has yielded to a later request, and goes live if that request fails."
+          ? "A later request has interrupted it."
           : (failureMessage ?? `Its status is ${status}.`);
       throw new RefusedError(
         "conflict",

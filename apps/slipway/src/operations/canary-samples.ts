@@ -1,14 +1,14 @@
 import { runningCanary, writeCanary } from "../database/canaries.ts";
-import { addMeasurement, deploymentOfStep, emptyPeriod, type Measurement } from "../model/canary.ts";
-import { addCounts, type TrafficSample } from "../model/traffic-counts.ts";
+import { CanaryMeasurements } from "../model/canary-measurements.ts";
+import { addMeasurements, deploymentOfStep, type Measurement } from "../model/canary.ts";
+import type { TrafficCounts, TrafficSample } from "../model/traffic-counts.ts";
 import type { Core } from "./core.ts";
 
-/** The most time that one arrival of canary requests adds to a step. The rest of a longer gap counts as not measured. */
-export const GAP_MS_MAX = 10_000;
 /** The minimum time between two events that only report new counts. */
 const EVENT_MS = 5_000;
-/** The arrival time of a step is forgotten after this long. */
-const FORGET_MS = 600_000;
+
+/** Returns an environment's requests in the minutes before `at`. */
+type ReadHistory = (environment: string, at: number) => Promise<TrafficCounts>;
 
 /**
  * Adds the edge proxy's samples to the running rollouts.
@@ -19,32 +19,19 @@ const FORGET_MS = 600_000;
  */
 export class CanarySamples {
   readonly #core: Pick<Core, "clock" | "database" | "desired">;
-  /** The sums that wait for the database, by step and region. */
-  readonly #waiting = new Map<string, Measurement>();
-  /** The time at which canary requests last arrived, by step and region. */
-  readonly #arrivals = new Map<string, number>();
+  readonly #readHistory: ReadHistory;
+  /** The sums that wait for the database. */
+  readonly #waiting = new CanaryMeasurements();
   #isStoring = false;
 
-  constructor(core: Pick<Core, "clock" | "database" | "desired">) {
+  constructor(core: Pick<Core, "clock" | "database" | "desired">, readHistory: ReadHistory) {
     this.#core = core;
+    this.#readHistory = readHistory;
   }
 
   /** Sums up samples in memory. Ignores the samples of routes without a canary. */
   add(samples: readonly TrafficSample[]): void {
-    const now = this.#core.clock.now();
-    for (const [key, at] of this.#arrivals) if (now - at > FORGET_MS) this.#arrivals.delete(key);
-    for (const sample of samples) {
-      if (sample.canary === undefined) continue;
-      const { step, region, deployment } = sample.canary;
-      const key = `${step} ${region}`;
-      const sum = this.#waiting.get(key) ?? { step, region, ...emptyPeriod() };
-      this.#waiting.set(key, sum);
-      const isCanary = deployment === deploymentOfStep(step);
-      addCounts(isCanary ? sum.canary : sum.live, sample);
-      if (!isCanary) continue;
-      sum.measuredMs += Math.max(0, Math.min(now - (this.#arrivals.get(key) ?? now), GAP_MS_MAX));
-      this.#arrivals.set(key, now);
-    }
+    this.#waiting.add(samples, this.#core.clock.now());
   }
 
   /** Stores the sums. Does nothing while an earlier call is still waiting for the database. */
@@ -52,8 +39,7 @@ export class CanarySamples {
     if (this.#isStoring) return;
     this.#isStoring = true;
     try {
-      const sums = Map.groupBy(this.#waiting.values(), ({ step }) => deploymentOfStep(step));
-      this.#waiting.clear();
+      const sums = Map.groupBy(this.#waiting.take(), ({ step }) => deploymentOfStep(step));
       for (const [deployment, measurements] of sums) await this.#storeFor(deployment, measurements);
     } finally {
       this.#isStoring = false;
@@ -62,17 +48,36 @@ export class CanarySamples {
 
   async #storeFor(deployment: string, measurements: readonly Measurement[]): Promise<void> {
     const { database, desired, clock } = this.#core;
-    const hasEnded = await database.change(async (change) => {
+    const beforeRelease = await this.#beforeRelease(deployment);
+    const hasNewRoute = await database.change(async (change) => {
       const canary = await runningCanary(change, deployment);
       if (canary === undefined) return false;
       const now = clock.now();
-      for (const measurement of measurements) addMeasurement(deployment, canary, measurement, now);
+      const { spreadsRegions } = canary;
+      if (beforeRelease !== undefined) canary.beforeRelease = beforeRelease;
+      addMeasurements(deployment, canary, measurements, now);
       const isEnd = canary.state !== "running";
       const isAnnounced = isEnd || now - (canary.announcedAt ?? 0) >= EVENT_MS;
       if (isAnnounced) canary.announcedAt = now;
       await writeCanary(change, deployment, canary, isAnnounced ? now : undefined);
-      return isEnd;
+      return isEnd || canary.spreadsRegions !== spreadsRegions;
     });
-    if (hasEnded) await desired.apply();
+    if (hasNewRoute) await desired.apply();
+  }
+
+  /** Returns the value of `Canary.beforeRelease`, or undefined if the rollout does not need it. */
+  async #beforeRelease(deployment: string): Promise<TrafficCounts | null | undefined> {
+    const { read } = this.#core.database;
+    const canary = await runningCanary(read, deployment);
+    if (canary === undefined || canary.beforeRelease !== undefined) return undefined;
+    const release = await read
+      .selectFrom("step")
+      .innerJoin("deployment", "deployment.id", "step.deploymentId")
+      .select(["step.begunAt", "deployment.environmentId"])
+      .where("step.deploymentId", "=", deployment)
+      .where("step.name", "=", "release")
+      .orderBy("step.begunAt")
+      .executeTakeFirst();
+    return release === undefined ? null : this.#readHistory(release.environmentId, release.begunAt);
   }
 }

@@ -1,8 +1,15 @@
 /** A canary rollout, as the API reports it. */
 
+import { formatDuration } from "@holdfast/sdk";
+
+import { historyEvidenceOf, type VersionEvidence } from "../model/canary-evidence.ts";
+import { GAP_MS_MAX } from "../model/canary-measurements.ts";
+import { fewestRequests } from "../model/canary-verdict.ts";
 import {
+  deadlineOf,
   evidenceOf,
   parseCanary,
+  resultAtDeadline,
   splitOf,
   type Canary,
   type CanaryState,
@@ -11,7 +18,8 @@ import {
 } from "../model/canary.ts";
 import { UNDER_WAY, type DeploymentStatus } from "../model/deployment-status.ts";
 import type { Region } from "../model/interfaces/region.ts";
-import { GAP_MS_MAX } from "./canary-samples.ts";
+
+const MINUTE_MS = 60_000;
 
 export type CanaryAction = "promote" | "pause" | "resume" | "abort";
 
@@ -30,6 +38,10 @@ export interface CanaryView {
   /** The canary's current share of requests, by region. Empty if the canary receives no traffic. */
   readonly percent: Readonly<Record<string, number>>;
   readonly steps: readonly CanaryStepView[];
+  /** When the current step ends at the latest, and its result in the current state. Absent unless the rollout is advancing. */
+  readonly deadline?: { readonly at: number; readonly result: "rollback" | "continue" };
+  /** The environment's requests in the ten minutes before the release command. Absent without such a command. */
+  readonly beforeRelease?: VersionEvidence;
   /** The actions that are currently possible. */
   readonly actions: readonly CanaryAction[];
 }
@@ -43,6 +55,8 @@ export interface CanaryStepView {
   /** "ended" marks the step in which the rollout was promoted, rolled back, aborted or interrupted. */
   readonly status: "pending" | "running" | "passed" | "ended";
   readonly startedAt?: number;
+  /** True if the step reached its deadline without a verdict. */
+  readonly isInconclusive?: true;
   /** The comparison in each region that had traffic. It includes the regions that had already completed their steps. */
   readonly evidence: readonly RegionEvidence[];
 }
@@ -70,22 +84,28 @@ export function canaryView(
       state: "interrupted",
       reason: "The deployment stopped before the rollout was complete.",
     });
-  const { state, baseline, pausedBy, steps } = canary;
+  const { state, baseline, pausedBy, steps, beforeRelease } = canary;
   const isRunning = state === "running";
+  const step = isRunning && pausedBy === undefined ? steps[canary.current] : undefined;
   return {
     deployment: id,
     ...stateOf(canary, now, regions),
     ...(baseline !== undefined && { baseline }),
     percent: (isRunning ? splitOf(id, canary)?.percent : undefined) ?? {},
-    steps: steps.map(({ region, percent, durationMs, measuredMs, startedAt, evidence }, index) => ({
-      region,
-      percent,
-      durationMs,
-      measuredMs,
-      status: startedAt === undefined ? "pending" : statusOf(canary, index),
-      ...(startedAt !== undefined && { startedAt }),
-      evidence,
-    })),
+    steps: steps.map(
+      ({ region, percent, durationMs, measuredMs, startedAt, isInconclusive, evidence }, index) => ({
+        region,
+        percent,
+        durationMs,
+        measuredMs,
+        status: startedAt === undefined ? "pending" : statusOf(canary, index),
+        ...(startedAt !== undefined && { startedAt }),
+        ...(isInconclusive && { isInconclusive }),
+        evidence,
+      }),
+    ),
+    ...(step && { deadline: { at: deadlineOf(canary, step), result: resultAtDeadline(canary, step) } }),
+    ...(beforeRelease && { beforeRelease: historyEvidenceOf(beforeRelease) }),
     actions: isRunning ? ["promote", pausedBy === undefined ? "pause" : "resume", "abort"] : [],
   };
 }
@@ -116,8 +136,18 @@ function stateOf(
   if (pausedBy !== undefined) return { state: "paused", summary: `Paused by ${pausedBy}. ${details}` };
   if (canary.problem !== undefined) return { state: "waiting", summary: details };
   const lack = step.isOverdue === true ? lackOf(step, now) : undefined;
-  if (lack !== undefined) return { state: "waiting", summary: `Not enough data. ${lack} ${share}` };
-  return { state, summary: share };
+  if (lack === undefined) return { state, summary: share };
+  return { state: "waiting", summary: `Not enough data. ${lack} ${share}${estimateOf(canary, step, now)}` };
+}
+
+/** Returns a sentence, with a leading space, about the time that the step still needs. Returns "" if that is unknown. */
+function estimateOf({ limits }: Canary, step: CanaryStep, now: number): string {
+  const { requests = 0, excluded = 0 } = evidenceOf(step)?.canary ?? {};
+  const [compared, needed] = [requests - excluded, fewestRequests(limits)];
+  if (compared === 0 || compared >= needed) return "";
+  const ms = ((now - (step.startedAt ?? now)) * (needed - compared)) / compared;
+  const minutes = Math.max(1, Math.ceil(ms / MINUTE_MS));
+  return ` At this rate, a verdict takes at least another ${formatDuration(minutes * MINUTE_MS, 2)}.`;
 }
 
 /** Explains why an overdue step is not complete. Returns undefined if it only needs more time. */
@@ -127,10 +157,7 @@ function lackOf(step: CanaryStep, now: number): string | undefined {
     const none = `No requests have been measured in ${step.region}.`;
     if (step.evidence.length === 0) return none;
     const others = step.evidence.map(({ region }) => region).join(", ");
-    return (
-      `${none} All requests went to ${others}, and each client address stays with one region. ` +
-      `Send requests that reach ${step.region}, or promote the canary.`
-    );
+    return `${none} All requests went to ${others}.`;
   }
   if (evidence.verdict !== "healthy") return evidence.reason;
   const isSilent = now - (step.measuredAt ?? step.startedAt ?? 0) > GAP_MS_MAX;

@@ -1,5 +1,6 @@
 import { RefusedError, type Core } from "./core.ts";
 import { newId } from "./places.ts";
+import type { Guard } from "./revision.ts";
 
 /** The default time during which a project's deletion can be undone. */
 export const DELETION_DELAY_MS = 3 * 24 * 3_600_000;
@@ -23,16 +24,19 @@ export class Deletions {
   async delete(
     project: string,
     actor: string,
-    { afterMs = DELETION_DELAY_MS, reason }: { readonly afterMs?: number; readonly reason?: string } = {},
+    {
+      afterMs = DELETION_DELAY_MS,
+      ...options
+    }: Guard & { readonly afterMs?: number; readonly reason?: string } = {},
   ): Promise<PlannedDeletion> {
     const { engine, services, clock } = this.#core;
     const key = await this.#idOf(project);
-    const request = { id: newId("deletion"), dueAt: clock.now() + afterMs, actor };
-    const outcome = await engine.call(
-      services.project.delete,
-      key,
-      reason === undefined ? request : { ...request, reason },
-    );
+    const request = { ...options, id: newId("deletion"), dueAt: clock.now() + afterMs, actor };
+    const outcome = await engine.call(services.project.delete, key, request);
+    if (outcome.kind === "outdated") {
+      const message = `${project} has changed since you read its revision, so it was not deleted. Check its current state before you retry.`;
+      throw new RefusedError("environment_changed", message);
+    }
     return { project, dueAt: outcome.dueAt, isOld: outcome.kind === "unchanged" };
   }
 

@@ -1,7 +1,9 @@
 import type { Reader } from "../database/database.ts";
+import { readState } from "../database/environment-state.ts";
 import { requestsToStart } from "../database/requests.ts";
 import { wayBack } from "../model/activation.ts";
 import { UNDER_WAY } from "../model/deployment-status.ts";
+import { canaryOf } from "../model/environment-plan.ts";
 import type { GateFacts } from "../model/gate.ts";
 
 const HISTORY_LIMIT = 50;
@@ -27,7 +29,10 @@ export async function factsOf(
     wasLive: row.liveAt !== null,
     isLive,
     isHeld: row.heldUpTo !== null,
-    hasEarlier: isLive && (await previousOf(reader, row.environmentId)) !== undefined,
+    hasEarlier:
+      isLive &&
+      ((await previousOf(reader, row.environmentId)) ??
+        canaryOf(await readState(reader, row.environmentId))) !== undefined,
     isRequested: (await requestsToStart(reader, deployment)).length > 0,
     isProjectDeleted: row.deletionId !== null,
   };
@@ -44,18 +49,21 @@ export function historyOf(reader: Reader, environmentId: string) {
     .execute();
 }
 
-/** Returns the deployment that a rollback would switch to. */
+/** Returns the deployment that a rollback would switch to if no canary is in flight. */
 export async function previousOf(reader: Reader, environmentId: string): Promise<string | undefined> {
   return (await earlierVersionsOf(reader, environmentId)).way[0];
 }
 
 /**
  * Returns the versions to offer for a rollback. The list starts with the versions that repeated rollbacks would reach, in
- * that order, and continues with the other versions that are older than the live one.
+ * that order, and continues with the other versions that are older than the live one. During a canary, the first version is
+ * the live one.
  */
 export async function rollbackTargetsOf(reader: Reader, environmentId: string): Promise<readonly string[]> {
   const { way, older } = await earlierVersionsOf(reader, environmentId);
-  return [...new Set([...way, ...older])];
+  const state = await readState(reader, environmentId);
+  const live = canaryOf(state) === undefined ? [] : [state.live ?? []].flat();
+  return [...new Set([...live, ...way, ...older])];
 }
 
 async function earlierVersionsOf(reader: Reader, environmentId: string) {

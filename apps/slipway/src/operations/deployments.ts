@@ -1,15 +1,15 @@
 import { recordDeed } from "../database/audit.ts";
-import { abortCanary } from "../database/canaries.ts";
 import type { Change } from "../database/database.ts";
+import { dispatch, readState } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
 import { linksFor } from "../database/links.ts";
 import { forgetTag, storeTag } from "../database/pushed-images.ts";
-import { endRequests, requestsToStart, updateRequest } from "../database/requests.ts";
-import { transition, type DeploymentFailure } from "../database/transition.ts";
 import { variablesOf } from "../database/variables-of.ts";
 import { newDeploymentId } from "../model/deployment-id.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
-import { isFinal, UNDER_WAY } from "../model/deployment-status.ts";
+import { isFinal } from "../model/deployment-status.ts";
+import { planAfter, planOf, type EnvironmentPlan } from "../model/environment-plan.ts";
+import type { DeploymentFailure } from "../model/environment-state.ts";
 import { imageText, storedImageName } from "../model/image-name.ts";
 import { withWarnings } from "../model/image-warnings.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
@@ -42,6 +42,8 @@ export interface BegunDeployment extends Place {
   readonly source: DeploymentSource;
   /** True if an earlier request with the same key had already started this deployment. */
   readonly isOld: boolean;
+  /** The environment's plan when the deployment was accepted. Absent if `isOld` is true. */
+  readonly plan?: EnvironmentPlan;
 }
 
 interface StartedWorkflow {
@@ -83,9 +85,12 @@ export class Deployments {
       const known = (await findByKey(change, place, wanted)) ?? (await findSamePush(change, place, source));
       if (known !== undefined) return { begun: known, replaced: [] };
       await requireRevision(change, place.environmentId, wanted);
+      const before = planOf(await readState(change, place.environmentId));
       const made = await this.#insert(change, place, wanted, at);
       await notePlace(change, made, warnings, at);
-      return { begun: made, replaced: await supersedeWaiting(change, made, at) };
+      const superseded = await dispatch(change, place.environmentId, "deploy", { deployment: made.id }, at);
+      const plan = planAfter(before, planOf(await readState(change, place.environmentId)));
+      return { begun: { ...made, plan }, replaced: superseded };
     });
     if (replaced.length > 0) await desired.apply();
     if (begun.isOld) return begun;
@@ -214,35 +219,19 @@ export class Deployments {
    */
   async cancel(id: string, actor: string, guard: Guard = {}): Promise<void> {
     const { database, clock, desired, engine } = this.#core;
-    const message = `Cancelled by ${actor}.`;
-    const failure = { code: "cancelled_by_user", message } as const;
     const row = await database.change(async (change) => {
       const found = await change
         .selectFrom("deployment")
-        .select(["status", "liveAt", "invocationId", "environmentId"])
+        .select(["status", "invocationId", "environmentId"])
         .where("id", "=", id)
         .executeTakeFirst();
       if (found === undefined) throw new RefusedError("not_found", `There is no deployment ${id}.`);
       await requireRevision(change, found.environmentId, guard);
       const at = clock.now();
-      if (await abortCanary(change, id, message, at)) {
+      const outcome = await dispatch(change, found.environmentId, "cancel", { deployment: id, actor }, at);
+      if (outcome === "requests" || outcome === "deployment")
         await recordDeed(change, { at, actor, action: "cancel", target: id });
-        return { invocationId: null };
-      }
-      const requests = await requestsToStart(change, id);
-      if (requests.length > 0 || (found.liveAt !== null && UNDER_WAY.includes(found.status))) {
-        for (const request of requests) await updateRequest(change, request.id, { endedAs: "cancelled" });
-        await transition(change, { deployment: id, from: ["deploying", "verifying"], to: "stopped", at });
-        await recordDeed(change, { at, actor, action: "cancel", target: id });
-        return { invocationId: null };
-      }
-      await endRequests(change, [{ id }], "cancelled");
-      const wanted = { deployment: id, from: UNDER_WAY, to: "cancelled", at, failure } as const;
-      if (found.liveAt === null && (await transition(change, wanted))) {
-        const isDeed = found.status !== "cancelled";
-        if (isDeed) await recordDeed(change, { at, actor, action: "cancel", target: id });
-        return found;
-      }
+      if (outcome !== "rejected") return outcome === "requests" ? { invocationId: null } : found;
       const why = isFinal(found.status)
         ? `it has already finished (status: ${found.status})`
         : `it is ${found.status}`;
@@ -431,32 +420,4 @@ async function findByKey(
     );
   }
   return { ...place, id: row.id, number: row.number, source, isOld: true };
-}
-
-/**
- * Supersedes the environment's waiting deployments. After a burst of pushes, only the deployment that is already building
- * and the newest deployment continue.
- */
-async function supersedeWaiting(
-  change: Change,
-  { id, environmentId }: BegunDeployment,
-  at: number,
-): Promise<readonly string[]> {
-  const waiting = await change
-    .selectFrom("deployment")
-    .select("id")
-    .where("environmentId", "=", environmentId)
-    .where("status", "in", ["awaiting_upload", "queued"])
-    .where("id", "!=", id)
-    .execute();
-  for (const { id: deployment } of waiting) {
-    await transition(change, {
-      deployment,
-      from: ["awaiting_upload", "queued"],
-      to: "superseded",
-      at,
-      supersededBy: id,
-    });
-  }
-  return waiting.map((row) => row.id);
 }

@@ -5,6 +5,7 @@ import { nameOfEnvironment, recordDeed } from "../database/audit.ts";
 import type { Change } from "../database/database.ts";
 import { appendEvent } from "../database/event-log.ts";
 import type { CertificateState } from "../model/interfaces/certificates.ts";
+import { isHostName, publicHostOf } from "../model/public-hosts.ts";
 import { isInScope, type Scope } from "../model/scope.ts";
 import { RefusedError, type Core } from "./core.ts";
 
@@ -14,9 +15,6 @@ export interface DomainView {
   /** Undefined if Slipway does not serve https. */
   readonly certificate?: CertificateState;
 }
-
-const HOST_CHARACTERS_MAX = 253;
-const LABEL = /^(?!-)[a-z0-9-]{1,63}(?<!-)$/;
 
 /** Manages custom domains. Each belongs to one environment. */
 export class Domains {
@@ -47,7 +45,7 @@ export class Domains {
     scope?: Scope,
     guard: DomainGuard = {},
   ): Promise<DomainView> {
-    const { database, clock, desired, baseDomain, certificates } = this.#core;
+    const { database, clock, desired, baseDomain, publicDomains, certificates } = this.#core;
     const host = hostOf(name, baseDomain);
     const added = await database.change(async (change) => {
       await requireSame(change, host, guard);
@@ -63,6 +61,7 @@ export class Domains {
             : `${host} belongs to another project. Ask an administrator to remove it there.`,
         );
       }
+      await requireUnreserved(change, host, environmentId, publicDomains);
       const createdAt = clock.now();
       await change.insertInto("domain").values({ host, environmentId, createdAt }).execute();
       await this.#note(change, environmentId, { action: "domain add", host, actor });
@@ -88,6 +87,28 @@ export class Domains {
       await this.#note(change, environmentId, { action: "domain remove", host, actor });
     });
     await desired.apply();
+  }
+
+  /** Returns a warning for each environment whose public host name is a custom domain of another environment. */
+  async conflicts(): Promise<readonly string[]> {
+    const { database, publicDomains } = this.#core;
+    if (publicDomains.length === 0) return [];
+    const domains = await database.read.selectFrom("domain").selectAll().execute();
+    const owners = new Map(domains.map(({ host, environmentId }) => [host, environmentId]));
+    const environments = await database.read.selectFrom("environment").select(["id", "label"]).execute();
+    const warnings: string[] = [];
+    for (const { id, label } of environments) {
+      const host = publicHostOf(label, publicDomains);
+      const owner = owners.get(host) ?? id;
+      if (owner === id) continue;
+      const [name, other] = await Promise.all(
+        [id, owner].map((each) => nameOfEnvironment(database.read, each)),
+      );
+      warnings.push(
+        `${name} is not served at ${host}, which is a domain of ${other}. Remove that domain, or add another domain to ${name}.`,
+      );
+    }
+    return warnings;
   }
 
   /** Appends events, so that the dashboard shows the changed certificates. */
@@ -133,9 +154,7 @@ export class Domains {
 /** Normalizes a host name as browsers do: lowercase, Punycode-encoded and without a trailing dot. */
 function hostOf(name: string, baseDomain: string): string {
   const host = domainToASCII(name.trim().replace(/\.$/, "")).toLowerCase();
-  const labels = host.split(".");
-  const isHost = labels.length > 1 && labels.every((label) => LABEL.test(label)) && isIP(host) === 0;
-  if (!isHost || host.length > HOST_CHARACTERS_MAX) {
+  if (!isHostName(host) || isIP(host) !== 0) {
     const rule = "Use a name such as shop.example.com, without http:// or a port.";
     throw new RefusedError("invalid", `${JSON.stringify(name)} is not a valid host name. ${rule}`);
   }
@@ -146,6 +165,30 @@ function hostOf(name: string, baseDomain: string): string {
     );
   }
   return host;
+}
+
+/**
+ * Rejects a name that Slipway may assign to another environment or to a deployment. A custom domain takes precedence over a
+ * generated name, so it would take their traffic.
+ */
+async function requireUnreserved(
+  change: Change,
+  host: string,
+  environmentId: string,
+  publicDomains: readonly string[],
+): Promise<void> {
+  const domain = host.slice(host.indexOf(".") + 1);
+  if (!publicDomains.includes(domain)) return;
+  const { label } = await change
+    .selectFrom("environment")
+    .select("label")
+    .where("id", "=", environmentId)
+    .executeTakeFirstOrThrow();
+  if (host === `${label}.${domain}`) return;
+  throw new RefusedError(
+    "invalid",
+    `Slipway assigns the names directly under ${domain} automatically. Use ${label}.${domain}, or a name in another domain.`,
+  );
 }
 
 export interface DomainGuard {

@@ -2,21 +2,32 @@ import { randomUUID } from "node:crypto";
 
 import { stopUnvisited, type Activation } from "../database/activate.ts";
 import { nameOfEnvironment, recordDeed } from "../database/audit.ts";
-import { runningCanary } from "../database/canaries.ts";
-import type { Reader } from "../database/database.ts";
+import { endedCanaryOf, runningCanary } from "../database/canaries.ts";
+import type { Change, Reader } from "../database/database.ts";
+import { dispatch, readState } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
-import { acceptRequest, overruleEarlier, pendingRequests, type NewRequest } from "../database/requests.ts";
+import type { Acceptance } from "../model/environment-commands.ts";
+import { canaryOf, planAfter, planOf, type Planned } from "../model/environment-plan.ts";
 import { obstacle, type DeploymentAction } from "../model/gate.ts";
 import { PRODUCTION } from "../model/production.ts";
 import { RefusedError, type Core } from "./core.ts";
 import { factsOf, previousOf } from "./deployment-facts.ts";
 import { submitRequest } from "./requests.ts";
 import { requireRevision, type Guard } from "./revision.ts";
+import { wakeLive } from "./wake-live.ts";
 import { endAbandoned } from "./watch.ts";
 
 export interface Intent extends Guard {
   readonly actor: string;
   readonly reason?: string;
+}
+
+/** What the user saw when requesting a rollback. Both default to the current state. */
+export interface RollbackIntent extends Intent {
+  readonly seen?: string;
+  /** Null if the user saw that there is no canary. */
+  readonly seenCanary?: string | null;
+  readonly to?: string;
 }
 
 /** Switches environments' traffic between deployments, and stops and restarts environments. */
@@ -25,6 +36,31 @@ export class Environments {
 
   constructor(core: Core) {
     this.#core = core;
+  }
+
+  /** Like `withPlan`, for a command that names a deployment. */
+  async withPlanOf<Result extends object>(
+    deployment: string,
+    command: () => Promise<Result>,
+  ): Promise<Planned<Result>> {
+    const row = await this.#core.database.read
+      .selectFrom("deployment")
+      .select("environmentId")
+      .where("id", "=", deployment)
+      .executeTakeFirst();
+    if (row === undefined) throw new RefusedError("not_found", `There is no deployment ${deployment}.`);
+    return this.withPlan(row.environmentId, command);
+  }
+
+  /** Runs a command, and adds the resulting plan to its result. */
+  async withPlan<Result extends object>(
+    environmentId: string,
+    command: () => Promise<Result>,
+  ): Promise<Planned<Result>> {
+    const { read } = this.#core.database;
+    const before = planOf(await readState(read, environmentId));
+    const result = await command();
+    return { ...result, plan: planAfter(before, planOf(await readState(read, environmentId))) };
   }
 
   /** Makes a deployment live in its environment. Starts the deployment first if it has stopped. */
@@ -38,40 +74,57 @@ export class Environments {
   }
 
   /**
-   * Rolls back to `to`, or to the previously live deployment. `seen` is the deployment that the user saw as live. If the
-   * same request is sent several times, only one switches traffic. The others return the current live deployment.
+   * Rolls back to `to`. The default is the live version during a canary, and the previously live deployment otherwise. If the
+   * same request is sent several times, only one takes effect. The others return the current live deployment.
    */
-  async rollBack(
-    environmentId: string,
-    intent: Intent & { readonly seen?: string; readonly to?: string },
-  ): Promise<Activation> {
+  async rollBack(environmentId: string, intent: RollbackIntent): Promise<Activation> {
     const { database } = this.#core;
-    const live = await liveOf(database.read, environmentId);
+    const state = await readState(database.read, environmentId);
+    const { live } = state;
     if (live === undefined) throw new RefusedError("conflict", "This environment has no live deployment.");
-    const seen = intent.seen ?? live;
+    const { seen = live, to, actor, reason } = intent;
+    const seenCanary = intent.seenCanary ?? canaryOf(state);
+    // `seen` promises that a repetition is harmless, but ending a canary does not change the live version.
+    const reliesOnSeen = intent.seen !== undefined && intent.seenCanary === undefined && to === undefined;
     if (intent.to !== undefined) {
       const facts = await this.#require("promote", intent.to, ["it is already live"]);
       if (facts.environmentId !== environmentId)
         throw new RefusedError("invalid", `${intent.to} belongs to another environment.`);
     }
-    const deployment = intent.to ?? (await previousOf(database.read, environmentId));
-    const made =
-      deployment === undefined
-        ? undefined
-        : await this.#activate(environmentId, "rollback", deployment, { ...intent, seen });
+    const made = await this.#carryOut(environmentId, intent, async (change, id, at) => {
+      const command = {
+        id,
+        actor,
+        reason,
+        seen,
+        seenCanary,
+        to,
+        previous: await previousOf(change, environmentId),
+      };
+      const before = planOf(await readState(change, environmentId));
+      const accepted = await dispatch(change, environmentId, "rollback", command, at);
+      if (accepted.target === undefined)
+        throw new RefusedError("conflict", `There is no deployment before ${seen} to roll back to.`);
+      if (reliesOnSeen && accepted.request !== undefined)
+        await rejectPossibleRepetition(change, environmentId, accepted.target);
+      // A rollback that switches traffic is audited with the switch.
+      if (accepted.request !== undefined) return accepted;
+      const { abandoned } = planAfter(before, planOf(await readState(change, environmentId)));
+      const detail = {
+        abandoned: abandoned.flatMap(({ deployment }) => deployment ?? []),
+        ...(reason !== undefined && { reason }),
+      };
+      if (abandoned.length > 0)
+        await recordDeed(change, { at, actor, action: "rollback", target: accepted.target, detail });
+      return accepted;
+    });
     if (made !== undefined && made.outcome !== "unchanged") return made;
-    const now = (await liveOf(database.read, environmentId)) ?? live;
-    if (made === undefined && now === seen)
-      throw new RefusedError("conflict", `There is no deployment before ${seen} to roll back to.`);
-    return { outcome: "unchanged", to: now };
+    return { outcome: "unchanged", to: (await liveOf(database.read, environmentId)) ?? live };
   }
 
   /** Stops the live deployment. Requests then get an offline page. */
   async stop(environmentId: string, actor: string, guard: Guard = {}): Promise<void> {
-    const invocationId = await this.#submit(
-      { environmentId, kind: "stop", deploymentId: null, actor },
-      guard,
-    );
+    const invocationId = await this.#submit(environmentId, "stop", actor, guard);
     await this.#core.engine.handle(invocationId).attach();
   }
 
@@ -91,7 +144,7 @@ export class Environments {
     // Record which workflows have completed. The removal waits for this information, and `Watch` would otherwise record it
     // only every ten seconds.
     await endAbandoned(this.#core);
-    const invocationId = await this.#submit({ environmentId, kind: "remove", deploymentId: null, actor });
+    const invocationId = await this.#submit(environmentId, "remove", actor);
     return {
       hasEnded: async () => {
         await endAbandoned(this.#core);
@@ -116,20 +169,14 @@ export class Environments {
     const { database, clock } = this.#core;
     await database.change(async (change) => {
       await requireRevision(change, environmentId, guard);
-      const row = await change
-        .selectFrom("environment")
-        .select(["projectId", "heldUpTo"])
-        .where("id", "=", environmentId)
-        .executeTakeFirst();
-      if (row === undefined || row.heldUpTo === null) return;
-      await change
-        .updateTable("environment")
-        .set({ heldUpTo: null, heldBy: null, heldReason: null, heldAt: null })
-        .where("id", "=", environmentId)
-        .execute();
-      const { projectId } = row;
-      const detail = { held: false, actor };
       const at = clock.now();
+      if (!(await dispatch(change, environmentId, "unpin", undefined, at))) return;
+      const { projectId } = await change
+        .selectFrom("environment")
+        .select("projectId")
+        .where("id", "=", environmentId)
+        .executeTakeFirstOrThrow();
+      const detail = { held: false, actor };
       await appendEvent(change, { at, projectId, environmentId, kind: "environment", detail });
       const target = await nameOfEnvironment(change, environmentId);
       await recordDeed(change, { at, actor, action: "unpin", target });
@@ -169,22 +216,8 @@ export class Environments {
   }
 
   /** Wakes a stopped live deployment because a request has arrived. Concurrent requests start it only once. */
-  async wakeForRequest(deployment: string): Promise<void> {
-    const { database, engine, services } = this.#core;
-    const row = await database.read
-      .selectFrom("deployment")
-      .innerJoin("environment", "environment.liveId", "deployment.id")
-      .innerJoin("project", "project.id", "environment.projectId")
-      .select(["environment.id", "deployment.statusVersion"])
-      .where("deployment.id", "=", deployment)
-      .where("deployment.status", "=", "stopped")
-      .where("environment.isStopped", "=", 0)
-      .where("project.deletionId", "is", null)
-      .executeTakeFirst();
-    if (row === undefined) return;
-    const id = `visit:${deployment}:${row.statusVersion}`;
-    const wanted = { id, kind: "wake", deployment, actor: "visitor" } as const;
-    await engine.send(services.environment.activate, row.id, wanted, { idempotencyKey: id });
+  wakeForRequest(deployment: string): Promise<void> {
+    return wakeLive(this.#core, deployment, "visitor");
   }
 
   async #require(action: DeploymentAction, deployment: string, allowed: readonly string[]) {
@@ -201,53 +234,55 @@ export class Environments {
     return facts;
   }
 
-  async #submit(wanted: Omit<NewRequest, "id">, guard: Guard = {}): Promise<string> {
+  async #submit(
+    environmentId: string,
+    kind: "stop" | "remove",
+    actor: string,
+    guard: Guard = {},
+  ): Promise<string> {
     const { database, clock } = this.#core;
-    const id = await database.change(async (change) => {
-      await requireRevision(change, wanted.environmentId, guard);
-      return acceptRequest(change, { ...wanted, id: randomUUID() }, clock.now());
+    const { request } = await database.change(async (change) => {
+      await requireRevision(change, environmentId, guard);
+      return dispatch(change, environmentId, kind, { id: randomUUID(), actor }, clock.now());
     });
-    return submitRequest(this.#core, id);
+    return submitRequest(this.#core, request);
   }
 
-  /** Records the request, which determines its order relative to other requests, and waits for its result. */
   async #activate(
     environmentId: string,
-    kind: "promote" | "rollback" | "wake",
+    kind: "promote" | "wake",
     deployment: string,
-    { actor, reason, seen, ...guard }: Intent & { readonly seen?: string },
+    intent: Intent,
   ): Promise<Activation> {
-    const { database, clock, engine } = this.#core;
+    const { actor, reason } = intent;
+    const made = await this.#carryOut(environmentId, intent, (change, id, at) =>
+      dispatch(change, environmentId, kind, { id, deployment, actor, reason }, at),
+    );
+    return made ?? { outcome: "unchanged", to: deployment };
+  }
+
+  /**
+   * Passes a command to the state machine, which determines its order relative to other requests, and waits for its result.
+   * Returns undefined if this command has not switched traffic.
+   */
+  async #carryOut(
+    environmentId: string,
+    guard: Guard,
+    accept: (change: Change, id: string, at: number) => Promise<Acceptance>,
+  ): Promise<Activation | undefined> {
+    const { database, clock, engine, desired } = this.#core;
     const own = randomUUID();
-    const id = await database.change(async (change) => {
+    const { request } = await database.change(async (change) => {
       await requireRevision(change, environmentId, guard);
-      const row = await change
-        .selectFrom("environment")
-        .leftJoin("deployment", "deployment.id", "environment.liveId")
-        .select(["liveId", "heldUpTo", "latestNumber", "isStopped", "deployment.status"])
-        .where("environment.id", "=", environmentId)
-        .executeTakeFirstOrThrow();
-      if (seen !== undefined && row.liveId !== seen) return undefined;
-      const isLive = row.liveId === deployment;
-      if (kind === "wake" && isLive && row.status === "ready" && row.isStopped === 0) {
-        const pending = await pendingRequests(change, environmentId);
-        if (!pending.some((request) => request.kind === "stop")) return undefined;
-      }
-      if (isLive && (kind === "rollback" || (kind === "promote" && row.heldUpTo === null))) {
-        // The deployment is already live, so no switch is needed. Still supersede earlier promotions and rollbacks, so that
-        // they cannot switch traffic away later. Stops and restarts are not affected.
-        const position = { afterNumber: row.latestNumber, sequence: Infinity };
-        await overruleEarlier(change, environmentId, position, ["promote", "rollback"]);
-        return undefined;
-      }
-      const wanted = { id: own, environmentId, kind, deploymentId: deployment, actor };
-      return acceptRequest(change, { ...wanted, ...(reason !== undefined && { reason }) }, clock.now());
+      return accept(change, own, clock.now());
     });
-    const unchanged = { outcome: "unchanged", to: deployment } as const;
-    if (id === undefined) return unchanged;
-    const made = await engine.handle<Activation | null>(await submitRequest(this.#core, id)).attach();
+    if (request === undefined) {
+      await desired.apply(); // The command may have taken a canary's traffic.
+      return undefined;
+    }
+    const made = await engine.handle<Activation | null>(await submitRequest(this.#core, request)).attach();
     // If identical requests run concurrently, only the first reports the switch.
-    return made === null || (id !== own && made.outcome !== "superseded") ? unchanged : made;
+    return made === null || (request !== own && made.outcome !== "superseded") ? undefined : made;
   }
 }
 
@@ -258,4 +293,19 @@ async function liveOf(reader: Reader, environmentId: string): Promise<string | u
     .where("id", "=", environmentId)
     .executeTakeFirst();
   return row?.liveId ?? undefined;
+}
+
+/** @throws RefusedError "conflict" if an earlier copy of the rollback may have ended a canary. This undoes the transaction. */
+async function rejectPossibleRepetition(
+  change: Change,
+  environmentId: string,
+  target: string,
+): Promise<void> {
+  const canary = await endedCanaryOf(change, environmentId);
+  if (canary === undefined) return;
+  throw new RefusedError(
+    "conflict",
+    `The canary ${canary} has already ended, and this rollback may repeat the request that ended it. Nothing was changed. ` +
+      `To go back to ${target}, pass it as "to" (--to in the CLI). To make repetitions harmless, pass "seenCanary".`,
+  );
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { follow } from "./follow.ts";
+import { failingWorkers, follow } from "./follow.ts";
 
 test("a finished deployment is followed until its last step is recorded, ignoring steps interrupted by a crash", async () => {
   const steps = [
@@ -21,11 +21,30 @@ test("a live deployment is followed until no worker is pending", async () => {
   const seen = ["pending", "pending", "overdue"].map((status) => ({
     status: "ready",
     steps: [],
-    workers: [{ name: "clock" }, { name: "mail", readiness: { status } }],
+    workers: [
+      { name: "clock", instances: [] },
+      { name: "mail", readiness: { status } },
+    ],
   }));
   const last = seen.at(-1);
   const read = () => Promise.resolve(seen.shift());
   assert.equal(await follow({ read, onChange: () => undefined, signal: new AbortController().signal }), last);
+});
+
+test("a live deployment is followed until its workers run or fail persistently", async () => {
+  for (const end of [
+    { status: "healthy" },
+    { status: "restarting", trouble: { kind: "start", reason: "exit code 3" } },
+  ]) {
+    const seen = [{ status: "starting" }, { status: "restarting" }, end].map((instance) => ({
+      status: "ready",
+      steps: [],
+      workers: [{ name: "mail", instances: [instance] }],
+    }));
+    const read = () => Promise.resolve(seen.shift());
+    const ended = await follow({ read, onChange: () => undefined, signal: new AbortController().signal });
+    assert.deepEqual([seen.length, failingWorkers(ended).length], [0, end.trouble === undefined ? 0 : 1]);
+  }
 });
 
 test("a live deployment is followed for as long as its switch waits for a region that lags", async (t) => {

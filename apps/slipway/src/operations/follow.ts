@@ -7,6 +7,11 @@ const LAST_STEP_MS = 2_000;
 /** How long to wait for the "switch" step while no region reports a reason. A crash can leave the step open forever. */
 const SWITCH_MS = 15_000;
 
+/** How long to wait for a worker's first start. The previous version's worker must exit first, which takes up to `grace`. */
+const WORKER_MS = 45_000;
+
+type Workers = NonNullable<DeploymentDetail["workers"]>;
+
 export interface FollowOptions {
   /** Reads the deployment. Resolves with undefined if it has been deleted. */
   readonly read: () => Promise<DeploymentDetail | undefined>;
@@ -34,7 +39,9 @@ export async function follow({
       // The deployment is live before the edge replicas have confirmed the switch. A region that lags adds a note.
       const isSwitching = detail.isLive && open.some(({ name }) => name === "switch");
       const switchMs = detail.notes === undefined ? SWITCH_MS : Number.POSITIVE_INFINITY;
-      if (open.length === 0 || Date.now() - endedAt > (isSwitching ? switchMs : LAST_STEP_MS)) return detail;
+      const waitedMs = Date.now() - endedAt;
+      const hasSteps = open.length > 0 && waitedMs <= (isSwitching ? switchMs : LAST_STEP_MS);
+      if (!hasSteps && (startingWorkers(detail).length === 0 || waitedMs > WORKER_MS)) return detail;
     }
     await pause(INTERVAL_MS, signal);
   }
@@ -53,8 +60,33 @@ export function openSteps(steps: readonly StepView[]): readonly StepView[] {
  * Returns the workers that are not ready yet. Workers start after the traffic switch, so even a live deployment can have
  * some.
  */
-export function pendingWorkers({ workers = [] }: DeploymentDetail): NonNullable<DeploymentDetail["workers"]> {
+export function pendingWorkers({ workers = [] }: DeploymentDetail): Workers {
   return workers.filter(({ readiness }) => readiness?.status === "pending");
+}
+
+/** Returns the workers that have neither started nor failed persistently. */
+export function startingWorkers({ workers = [] }: DeploymentDetail): Workers {
+  return workers.filter(
+    ({ readiness, instances }) =>
+      readiness === undefined &&
+      instances.every(({ trouble }) => trouble === undefined) &&
+      instances.some(({ status }) => status === "starting" || status === "restarting"),
+  );
+}
+
+/** Returns the workers that fail persistently or have not become ready in time, each with the reason. */
+export function failingWorkers({
+  workers = [],
+}: DeploymentDetail): readonly { readonly name: string; readonly reason: string }[] {
+  return workers.flatMap(({ name, readiness, instances }) => {
+    if (readiness?.status === "overdue") return { name, reason: `is not ready: ${readiness.reason ?? ""}` };
+    const trouble = instances.find((each) => each.trouble !== undefined)?.trouble;
+    if (trouble === undefined) return [];
+    return {
+      name,
+      reason: `${trouble.kind === "start" ? "fails to start" : "keeps crashing"}: ${trouble.reason}`,
+    };
+  });
 }
 
 /**

@@ -41,7 +41,7 @@ export async function viewMachine(
   { dataDirectory, program, backups, urlOf }: MachineFacts,
   scope?: Scope,
 ): Promise<MachineView> {
-  const { database, regions, instancesMax, baseDomain } = core;
+  const { database, regions, instancesMax, baseDomain, publicDomains } = core;
   const isCounted = (deployment: string): boolean =>
     scope === undefined || scope.some((project) => isDeploymentOf(project, deployment));
   const running = await database.read
@@ -52,7 +52,7 @@ export async function viewMachine(
   const wanted = running.filter(({ id }) => isCounted(id)).reduce((sum, row) => sum + row.instances, 0);
   const { bavail, blocks, bsize } = await statfs(dataDirectory);
   return {
-    url: urlOf(baseDomain),
+    url: urlOf(publicDomains[0] ?? baseDomain),
     program,
     regions: regions.map((region) => {
       const instances = region.list().filter(({ deployment }) => isCounted(deployment));

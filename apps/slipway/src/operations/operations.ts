@@ -9,6 +9,7 @@ import { Deployments, type BegunDeployment } from "./deployments.ts";
 import { Domains } from "./domains.ts";
 import { Environments } from "./environments.ts";
 import { Events } from "./events.ts";
+import { readInventory, type Inventory } from "./inventory.ts";
 import { Logs } from "./logs.ts";
 import { Tokens } from "./tokens.ts";
 import { UploadRequests } from "./upload-requests.ts";
@@ -32,6 +33,7 @@ export class Operations {
   readonly tokens: Tokens;
   readonly secrets: Secrets;
   readonly uploads: UploadRequests;
+  readonly inventory: () => Promise<Inventory>;
   /** Returns audit log entries, newest first. */
   readonly deeds: (page: Parameters<typeof listDeeds>[1]) => Promise<readonly DeedView[]>;
 
@@ -52,6 +54,7 @@ export class Operations {
     this.tokens = new Tokens(core);
     this.secrets = core.secrets;
     this.uploads = new UploadRequests(core);
+    this.inventory = () => readInventory(core);
     this.deeds = (page) => listDeeds(core, page);
   }
 }

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { World } from "../testing/world.ts";
+import { Variables } from "./variables.ts";
 
 async function deploy(world: World, wanted: Parameters<World["begin"]>[0]) {
   const detail = await world.views.deployment(await world.deploy(wanted));
@@ -14,7 +15,11 @@ it("a name whose label belongs to another preview gets a separate preview, with 
   const { environment, note } = await deploy(world, { environment: "test 1.2" });
   assert.match(environment, /^test-1-2-[0-9a-f]{6}$/);
   assert.match(note, /Warning: .*"test 1.2" gets the separate preview/);
-  assert.deepEqual(await deploy(world, { environment: "Test 1.2" }), { environment, note: "" });
+  for (const name of ["test 1.2", environment])
+    assert.deepEqual(await deploy(world, { environment: name }), { environment, note: "" });
+  const otherCase = await deploy(world, { environment: "Test 1.2" });
+  assert.equal(otherCase.environment, environment);
+  assert.match(otherCase.note, /Warning: .*was created for "test 1.2", and "Test 1.2" shares/);
   const source = { kind: "git", repository: "shop", branch: "test/1.2", commit: "a" } as const;
   assert.match((await deploy(world, { source })).note, /Warning: .*was created for "test-1-2"/);
 });
@@ -35,7 +40,24 @@ it("a preview created by an earlier Slipway version adopts the name that it is d
   await world.machine.database.change((change) =>
     change.updateTable("environment").set({ givenName: null }).execute(),
   );
+  assert.match((await deploy(world, { environment: "test 1.2" })).note, /existing preview "test-1-2"/);
   assert.deepEqual(await deploy(world, { environment: "test 1.2" }), { environment: "test-1-2", note: "" });
+});
+
+it("changing a variable warns if the preview was created for another name", async () => {
+  await using world = await World.open();
+  await deploy(world, { environment: "fix/cart" });
+  const variables = new Variables(world.core);
+  for (const [environment, isShared] of [
+    ["fix/cart", false],
+    ["fix-cart", true],
+    ["Fix/Cart", true],
+  ]) {
+    const owner = { project: "shop", environment };
+    const set = await variables.set(owner, [{ name: "KEY", value: "a", isSecret: false }], "ada");
+    for (const { note } of [set, await variables.remove(owner, "KEY", "ada")])
+      assert.equal(note.includes('was created for "fix/cart"'), isShared, note);
+  }
 });
 
 it("other spellings of production and of an existing project get a warning", async () => {

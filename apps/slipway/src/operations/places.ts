@@ -139,6 +139,16 @@ export async function environmentNamed(reader: Reader, project: string, name: st
   return hostLabel(name) === name ? name : environmentOf(name, await namedEnvironments(reader, project));
 }
 
+/** Returns a warning if the `--env` value `given` refers to a preview that was created for another name. */
+export async function nameWarnings(
+  reader: Reader,
+  given: string,
+  { project, environment }: Place,
+): Promise<readonly string[]> {
+  if (environment === PRODUCTION) return [];
+  return [nameWarning(given, environment, await namedEnvironments(reader, project)) ?? []].flat();
+}
+
 function namedEnvironments(reader: Reader, project: string): Promise<readonly NamedEnvironment[]> {
   return reader
     .selectFrom("environment")

@@ -2,18 +2,22 @@ import { RUNNING, UNDER_WAY, type DeploymentStatus } from "../model/deployment-s
 import type { Region } from "../model/interfaces/region.ts";
 import { missingRegionsOf, missingRegionText, unavailableWorkersText } from "../model/missing-regions.ts";
 import { parsePlan } from "../model/plan.ts";
+import { setAsideWarning } from "../model/set-aside-files.ts";
 
 interface Row {
   readonly id: string;
   readonly status: DeploymentStatus;
   readonly plan: string | null;
+  readonly environmentId: string;
   readonly liveId: string | null;
   readonly isStopped: number;
 }
 
 /** Empty lists are omitted. */
 type RegionReport = Partial<
-  Readonly<Record<"notes" | "missingRegions" | "unavailableWorkers", readonly string[]>>
+  Readonly<Record<"notes" | "missingRegions" | "unavailableWorkers", readonly string[]>> & {
+    readonly filesWarning: string;
+  }
 >;
 
 /**
@@ -36,7 +40,9 @@ export function regionReportOf(regions: readonly Region[], row: Row): RegionRepo
     ...(unavailableWorkers.length === 0 ? [] : [`${unavailableWorkersText(id, unavailableWorkers)}.`]),
     ...regions.flatMap((region) => region.notes?.().get(id) ?? []),
   ];
+  const filesWarning = setAsideWarning(regions, row.environmentId);
   return {
+    ...(filesWarning !== undefined && { filesWarning }),
     ...(notes.length > 0 && { notes }),
     ...(missingRegions.length > 0 && { missingRegions }),
     ...(unavailableWorkers.length > 0 && { unavailableWorkers }),

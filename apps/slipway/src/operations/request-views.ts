@@ -1,9 +1,10 @@
 /** Requests in flight, as the API reports them. */
 
-import { standingOf } from "../database/activate.ts";
 import type { Reader } from "../database/database.ts";
-import { isInFlight, requestsOf, type RequestRow } from "../database/requests.ts";
-import { exclusiveRelease, releaseAhead } from "../workflows/release-turn.ts";
+import { readState } from "../database/environment-state.ts";
+import type { RequestRow } from "../database/requests.ts";
+import { isInFlight, type RequestState } from "../model/environment-state.ts";
+import { blockerOf } from "../model/request-order.ts";
 import type { Core } from "./core.ts";
 
 export interface RequestView {
@@ -44,24 +45,10 @@ export async function waitsFor(
   environment: string,
   deployment: string,
 ): Promise<(RequestView & { readonly for: "result" | "release" }) | undefined> {
-  const requests = await requestsOf(database.read, environment);
-  const own = requests.findLast((row) => row.deploymentId === deployment && row.endedAs === null);
-  if (own === undefined || own.kind === "stop" || own.kind === "remove" || own.releasingSince !== null)
-    return undefined;
-  const request = { id: own.id, kind: own.kind, deployment, actor: own.actor, isRecorded: true };
-  const { later } = await standingOf(database.read, environment, request, clock.now());
-  if (later !== undefined) return { ...viewOf(later), for: "result" };
-  const ahead =
-    own.wantsRelease === 1
-      ? releaseAhead(requests, own.id)
-      : own.isQueued === 1
-        ? exclusiveRelease(requests, own.id)
-        : undefined;
-  if (ahead === undefined) return undefined;
-  const isReleasing = ahead.releasingSince !== null || ahead.wantsRelease === 1;
-  return { ...viewOf(ahead), for: isReleasing ? "release" : "result" };
+  const blocker = blockerOf(await readState(database.read, environment), deployment, clock.now());
+  return blocker && { ...viewOf(blocker.request), for: blocker.for };
 }
 
-function viewOf({ kind, deploymentId, actor, acceptedAt }: RequestRow): RequestView {
+function viewOf({ kind, deploymentId, actor, acceptedAt }: RequestRow | RequestState): RequestView {
   return { kind, ...(deploymentId !== null && { deployment: deploymentId }), actor, acceptedAt };
 }

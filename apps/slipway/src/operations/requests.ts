@@ -1,4 +1,4 @@
-import { deleteRequest, findRequest, updateRequest } from "../database/requests.ts";
+import { dispatch } from "../database/environment-state.ts";
 import { giveUp } from "../workflows/give-up.ts";
 import type { Core } from "./core.ts";
 
@@ -10,7 +10,9 @@ import type { Core } from "./core.ts";
  */
 export async function submitRequest({ engine, services, database }: Core, id: string): Promise<string> {
   const { invocationId } = await engine.workflow(services.request, id).submit({ id });
-  await database.change((change) => updateRequest(change, id, { invocationId }));
+  await database.change((change) =>
+    change.updateTable("request").set({ invocationId }).where("id", "=", id).execute(),
+  );
   return invocationId;
 }
 
@@ -24,9 +26,9 @@ export async function recoverRequests(core: Core): Promise<void> {
     .selectFrom("request")
     .leftJoin("deployment", "deployment.id", "request.id")
     .select(["request.id", "request.kind", "request.deploymentId", "request.invocationId", "request.endedAs"])
-    .select("deployment.invocationId as ofDeployment")
+    .select(["request.environmentId", "deployment.invocationId as ofDeployment"])
     .execute();
-  for (const { id, kind, deploymentId, invocationId, ofDeployment, endedAs } of rows) {
+  for (const { id, kind, deploymentId, invocationId, ofDeployment, endedAs, environmentId } of rows) {
     const workflow = kind === "deploy" ? ofDeployment : invocationId;
     if (workflow === null) {
       if (kind !== "deploy") await submitRequest(core, id);
@@ -34,11 +36,9 @@ export async function recoverRequests(core: Core): Promise<void> {
     }
     const invocation = engine.describe(workflow);
     if (invocation !== undefined && invocation.result === undefined) continue;
-    const isLeft = await database.change(async (change) => {
-      const row = await findRequest(change, id);
-      await deleteRequest(change, id, clock.now());
-      return row !== undefined;
-    });
+    const isLeft = await database.change((change) =>
+      dispatch(change, environmentId, "finish", { id }, clock.now()),
+    );
     if (isLeft && endedAs === null && deploymentId !== null && kind !== "deploy")
       await giveUp(core, deploymentId, {
         code: "engine_killed",

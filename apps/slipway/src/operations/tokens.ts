@@ -47,10 +47,13 @@ export class Tokens {
     return rows.map(viewOf);
   }
 
-  async create(name: string, role: Role, actor: string, projects?: Scope): Promise<NewToken> {
+  create(name: string, role: Role, actor: string, projects?: Scope): Promise<NewToken> {
+    return this.#store(newSecret(), name, role, actor, projects);
+  }
+
+  async #store(token: string, name: string, role: Role, actor: string, projects?: Scope): Promise<NewToken> {
     const scope = projects && checkedScope(projects);
     const { database, clock } = this.#core;
-    const token = `${PREFIX}${randomBytes(SECRET_BYTES).toString("base64url")}`;
     const row = {
       id: newId("token"),
       name,
@@ -74,8 +77,14 @@ export class Tokens {
   }
 
   /** Creates an initial admin token if there are no tokens. */
-  async createFirst(): Promise<NewToken | undefined> {
-    return (await this.list()).length === 0 ? this.create("first", "admin", "slipway") : undefined;
+  async createFirst(token = newSecret()): Promise<NewToken | undefined> {
+    return (await this.list()).length === 0 ? this.#store(token, "first", "admin", "slipway") : undefined;
+  }
+
+  /** Returns true if a token is valid. Unlike `find`, does not record a use. */
+  async has(token: string): Promise<boolean> {
+    const query = this.#core.database.read.selectFrom("token").select("id").where("hash", "=", hashOf(token));
+    return (await query.executeTakeFirst()) !== undefined;
   }
 
   /** Revokes a token immediately. */
@@ -111,6 +120,10 @@ export class Tokens {
     }
     return viewOf(row);
   }
+}
+
+function newSecret(): string {
+  return `${PREFIX}${randomBytes(SECRET_BYTES).toString("base64url")}`;
 }
 
 /** Hashes a token. No salt is needed, because tokens are long and random. */

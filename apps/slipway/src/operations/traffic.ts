@@ -1,6 +1,6 @@
 import { setImmediate as nextTick } from "node:timers/promises";
 
-import { sumByInterval, type TrafficHistory } from "../database/traffic-history.ts";
+import { RESOLUTIONS, sumByInterval, type TrafficHistory } from "../database/traffic-history.ts";
 import type { ActivationKind } from "../model/activation.ts";
 import { isInScope, type Scope } from "../model/scope.ts";
 import {
@@ -23,6 +23,8 @@ const PRUNE_MS = 60_000;
 const MERGED_MAX = 5_000;
 const STORED_MAX = 50;
 const SWITCHES_MAX = 200;
+/** The length of the period before a release command with which a canary is compared. */
+const BEFORE_RELEASE_MS = 600_000;
 
 /** An interval with at least one request. */
 export interface TrafficPoint {
@@ -64,6 +66,8 @@ export interface TrafficOverview extends TrafficRange {
 
 /** Moves the edge proxy's request counts into the history and the canary rollouts, and reads the history. */
 export class Traffic {
+  /** The requests that the edge proxies have reported since this process started. */
+  readonly totals = { requests: 0, clientErrors: 0, serverErrors: 0 };
   readonly #core: Pick<Core, "clock" | "database" | "desired" | "edge">;
   readonly #history: TrafficHistory;
   readonly #canaries: CanarySamples;
@@ -77,7 +81,7 @@ export class Traffic {
   constructor(core: Pick<Core, "clock" | "database" | "desired" | "edge">, history: TrafficHistory) {
     this.#core = core;
     this.#history = history;
-    this.#canaries = new CanarySamples(core);
+    this.#canaries = new CanarySamples(core, (environment, at) => this.#before(environment, at));
   }
 
   /** Starts collecting and pruning in the background. */
@@ -176,6 +180,18 @@ export class Traffic {
     await this.#canaries.store();
   }
 
+  /** Leaves out the interval that contains `at`, because it also has later requests. */
+  async #before(environmentId: string, at: number): Promise<TrafficCounts> {
+    await this.#collect();
+    const from = at - BEFORE_RELEASE_MS;
+    const age = this.#core.clock.now() - from;
+    const stepMs = RESOLUTIONS.find(({ keepMs }) => age < keepMs)?.stepMs ?? SAMPLE_MS;
+    const total = emptyCounts();
+    for (const sum of this.#history.read(environmentId, stepMs, from - stepMs + 1, at - stepMs + 1))
+      addCounts(total, sum);
+    return total;
+  }
+
   async #take(): Promise<void> {
     const samples = this.#core.edge.takeSamples();
     this.#taken.push(samples);
@@ -193,6 +209,11 @@ export class Traffic {
       const samples = this.#taken.splice(0).flat();
       for (let first = 0; first < samples.length; first += MERGED_MAX) {
         const sums = sumByInterval(samples.slice(first, first + MERGED_MAX), SAMPLE_MS);
+        for (const { requests, clientErrors, serverErrors } of sums) {
+          this.totals.requests += requests;
+          this.totals.clientErrors += clientErrors;
+          this.totals.serverErrors += serverErrors;
+        }
         for (let index = 0; index < sums.length; index += STORED_MAX) {
           this.#history.add(sums.slice(index, index + STORED_MAX), clock.now());
           await nextTick();

@@ -1,13 +1,15 @@
 import { recordDeed } from "../database/audit.ts";
 import type { Change, Reader } from "../database/database.ts";
+import { readState } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
 import { variablesOf } from "../database/variables-of.ts";
 import { EnvFileError, NAME_RULE, OWN_VARIABLES, parseEnvFile } from "../model/env-file.ts";
+import { planOf } from "../model/environment-plan.ts";
 import { hostLabel } from "../model/host-label.ts";
 import { ALL_PREVIEWS, PRODUCTION } from "../model/production.ts";
 import type { Scope } from "../model/scope.ts";
 import { RefusedError, type Core } from "./core.ts";
-import { ensurePlace, environmentNamed, findPlace, type Place } from "./places.ts";
+import { ensurePlace, environmentNamed, findPlace, nameWarnings, type Place } from "./places.ts";
 
 /** Identifies the owner of variables by name. The environment may be `ALL_PREVIEWS`. */
 export interface Owner {
@@ -108,7 +110,7 @@ export class Variables {
       for (const variable of wanted)
         if (await this.#setOne(change, location, variable)) changed.push(variable.name);
       const done = await this.#record(change, location, changed, { actor, action: "variable set" });
-      return withNotes(done, await noteIfUnused(change, location));
+      return withNotes(done, [...place.warnings, ...(await noteIfUnused(change, location))]);
     });
   }
 
@@ -151,10 +153,10 @@ export class Variables {
       const left =
         location.environment === PRODUCTION ? [] : await variablesOf(change, location.environmentId);
       const inherited = left.filter((row) => row.name === name);
-      return withNotes(
-        done,
-        noteAbout(inherited, "This preview still inherits the value set for all previews"),
-      );
+      return withNotes(done, [
+        ...(await nameWarnings(change, owner.environment, location)),
+        ...noteAbout(inherited, "This preview still inherits the value set for all previews"),
+      ]);
     });
   }
 
@@ -174,7 +176,10 @@ export class Variables {
     const detail = { names: changed };
     await appendEvent(change, { at, projectId, environmentId, kind: "variable", detail });
     await recordDeed(change, { at, ...deed, target, detail });
-    return { changed, note: NOTE };
+    const { next } = planOf(await readState(change, environmentId));
+    if (table !== "variable" || next?.kind !== "deploy") return { changed, note: NOTE };
+    const inFlight = `${next.deployment} is in flight and does not get the change. To release it with the change, run: slipway redeploy ${next.deployment}`;
+    return { changed, note: `${NOTE} ${inFlight}` };
   }
 
   /** Sets one variable. Returns false if it is unchanged. */

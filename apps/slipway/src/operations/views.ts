@@ -4,7 +4,8 @@ import type { Selectable } from "kysely";
 
 import { linkName, linksFor } from "../database/links.ts";
 import type { RequestRow } from "../database/requests.ts";
-import type { ActivationTable, DeploymentTable, EnvironmentTable } from "../database/tables.ts";
+import { projectRevisionOf, revisionOf } from "../database/revisions.ts";
+import type { ActivationTable, DeploymentTable } from "../database/tables.ts";
 import { isDeploymentOf } from "../model/deployment-id.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { UNDER_WAY, type DeploymentStatus } from "../model/deployment-status.ts";
@@ -14,6 +15,7 @@ import { canRollBackTo, possibleActions, type DeploymentAction } from "../model/
 import type { Instance, InstanceTrouble, WorkerReadiness } from "../model/interfaces/region.ts";
 import { readinessFieldsOf } from "../model/patch/worker-readiness.ts";
 import { parsePlan, type Plan } from "../model/plan.ts";
+import { hostsOf, publicHostOf } from "../model/public-hosts.ts";
 import { isInScope, type Scope } from "../model/scope.ts";
 import { shouldRun, unexpectedStopText } from "../model/unexpected-stop.ts";
 import type { Worker } from "../model/workers.ts";
@@ -22,10 +24,10 @@ import { branchesOf, type Branch } from "./branches.ts";
 import { canaryView, type CanaryView } from "./canary-view.ts";
 import { RefusedError, type Core } from "./core.ts";
 import { factsOf, historyOf, rollbackTargetsOf } from "./deployment-facts.ts";
+import { activityOf, type EnvironmentActivity } from "./environment-activity.ts";
 import { findPlace, type Place } from "./places.ts";
 import { regionReportOf } from "./region-report.ts";
-import { requestsInFlight, switchViews, waitsFor, type RequestView } from "./request-views.ts";
-import { revisionOf } from "./revision.ts";
+import { requestsInFlight, waitsFor, type RequestView } from "./request-views.ts";
 import { troubleOf, type WorkflowTrouble } from "./workflow-trouble.ts";
 
 export interface ProjectView {
@@ -33,11 +35,13 @@ export interface ProjectView {
   readonly name: string;
   readonly createdAt: number;
   readonly environments: readonly EnvironmentView[];
+  /** Identifies the state of all environments. Pass it as `ifRevision` to make a deletion conditional on that state. */
+  readonly revision: string;
   /** Set if the project is offline and scheduled for deletion. It is deleted at `dueAt` unless it is restored. */
   readonly deletion?: { readonly dueAt: number; readonly actor: string; readonly reason?: string };
 }
 
-export interface EnvironmentView {
+export interface EnvironmentView extends EnvironmentActivity {
   readonly id: string;
   readonly name: string;
   /** The host names that route to the environment. The first is the one that Slipway assigned. */
@@ -46,10 +50,6 @@ export interface EnvironmentView {
   readonly revision: string;
   readonly live?: string;
   readonly liveNumber?: number;
-  /** The reason, if the live deployment is not running because its last start failed. */
-  readonly startFailure?: string;
-  /** The other deployments that were live earlier and whose last start failed. */
-  readonly failedSwitches?: readonly string[];
   /** The time at which the live deployment started receiving traffic. */
   readonly liveSince?: number;
   /** The web instances of the live deployment. */
@@ -67,6 +67,8 @@ export interface EnvironmentView {
   readonly isStoppedUnexpectedly?: true;
   /** The notes of the live deployment. See `DeploymentDetail`. */
   readonly notes?: readonly string[];
+  /** Set while the environment has files that were set aside. Says where they are. */
+  readonly filesWarning?: string;
   /** The newest deployment, regardless of its outcome. */
   readonly latest?: DeploymentView;
   readonly isStopped: boolean;
@@ -75,12 +77,6 @@ export interface EnvironmentView {
    * the same files. HTTP requests are held until the new deployment is ready.
    */
   readonly awaited?: string;
-  /** Rollbacks, promotions and restarts in flight, oldest first. */
-  readonly requests?: readonly RequestView[];
-  /** True if a stop has been accepted but has not taken effect yet. */
-  readonly isStopping?: true;
-  /** The new deployments in flight, oldest first. `isOverruled` means that a later promotion or stop holds the deployment. */
-  readonly inFlight?: readonly (Pick<DeploymentView, "id" | "number"> & { readonly isOverruled?: true })[];
   /** The rollout that currently receives a share of the traffic. */
   readonly canary?: CanaryView;
   /** Set after a rollback. Deployments up to this number do not go live automatically. */
@@ -165,6 +161,7 @@ export interface DeploymentDetail extends DeploymentView {
    * made to it outside Slipway, and any of its regions that are no longer configured.
    */
   readonly notes?: readonly string[];
+  readonly filesWarning?: string;
   /** The differences from the live deployment. Undefined if this deployment is live or nothing is live. */
   readonly againstLive?: readonly Difference[];
   /**
@@ -225,9 +222,11 @@ export class Views {
 
   /** Returns an environment and its host name. By default, selects the production environment of the only project. */
   async place(project?: string, environment?: string): Promise<Place & { readonly host: string }> {
-    const { database, baseDomain } = this.#core;
+    const { database, publicDomains } = this.#core;
     const place = await findPlace(database.read, project, environment, this.#scope);
-    return { ...place, host: `${place.label}.${baseDomain}` };
+    const domains = await database.read.selectFrom("domain").selectAll().execute();
+    const [host] = hostsOf({ id: place.environmentId, label: place.label }, publicDomains, domains);
+    return { ...place, host };
   }
 
   branches(project: string): Promise<ReadonlyMap<string, Branch>> {
@@ -245,17 +244,21 @@ export class Views {
       .execute();
     const environments = await this.#environments();
     const visible = projects.filter(({ name }) => isInScope(this.#scope, name));
-    return visible.map(({ id, name, createdAt, dueAt, actor, reason }) => ({
-      id,
-      name,
-      createdAt,
-      environments: environments.filter(({ projectId }) => projectId === id).map(({ view }) => view),
-      ...(dueAt === null ? {} : { deletion: { dueAt, actor: actor ?? "", ...given("reason", reason) } }),
-    }));
+    return visible.map(({ id, name, createdAt, dueAt, actor, reason }) => {
+      const own = environments.filter(({ projectId }) => projectId === id).map(({ view }) => view);
+      return {
+        id,
+        name,
+        createdAt,
+        environments: own,
+        revision: projectRevisionOf(own.map(({ revision }) => revision)),
+        ...(dueAt === null ? {} : { deletion: { dueAt, actor: actor ?? "", ...given("reason", reason) } }),
+      };
+    });
   }
 
   async #environments(): Promise<readonly { readonly projectId: string; readonly view: EnvironmentView }[]> {
-    const { database, baseDomain } = this.#core;
+    const { database, publicDomains } = this.#core;
     const rows = await database.read.selectFrom("environment").selectAll().orderBy("createdAt").execute();
     const domains = await database.read.selectFrom("domain").selectAll().orderBy("host").execute();
     const deployments = await this.#deployments()
@@ -271,11 +274,10 @@ export class Views {
       .execute();
     const byEnvironment = Map.groupBy(deployments, ({ environmentId }) => environmentId);
     const requests = await requestsInFlight(database.read);
-    return rows.map((row) => {
+    const views = rows.map(async (row) => {
       const relevant = byEnvironment.get(row.id) ?? [];
       const live = relevant.find(({ id }) => id === row.liveId);
       const latest = relevant.find(({ number }) => number === row.latestNumber);
-      const own = domains.filter(({ environmentId }) => environmentId === row.id).map(({ host }) => host);
       const { heldUpTo: upTo, heldBy, heldAt, heldReason } = row;
       const held = { upTo: upTo ?? 0, actor: heldBy ?? "", at: heldAt ?? 0, ...given("reason", heldReason) };
       const canary = relevant
@@ -284,7 +286,7 @@ export class Views {
       const view = {
         id: row.id,
         name: row.name,
-        hosts: [`${row.label}.${baseDomain}`, ...own],
+        hosts: hostsOf(row, publicDomains, domains),
         revision: revisionOf(row, live?.liveAt ?? null, requests.get(row.id) ?? []),
         isStopped: row.isStopped === 1,
         instances: this.#instancesOf(live?.id),
@@ -292,7 +294,7 @@ export class Views {
         ...given("live", row.liveId),
         ...given("awaited", row.replacingId),
         ...given("liveNumber", live?.number ?? null),
-        ...activityOf(row, relevant, requests.get(row.id) ?? []),
+        ...(await activityOf(database.read, row, relevant, requests.get(row.id) ?? [])),
         ...given("liveSince", live?.liveAt ?? null),
         ...(latest === undefined ? {} : { latest: this.#view(latest) }),
         ...(canary && { canary }),
@@ -300,6 +302,7 @@ export class Views {
       };
       return { projectId: row.projectId, view };
     });
+    return Promise.all(views);
   }
 
   /** Adds an unexpected stop to the regions' report. A request in flight is about to start, replace or stop the deployment. */
@@ -370,7 +373,7 @@ export class Views {
     const plan = parsePlan(row.plan);
     const instances = this.#placed(id);
     const requests = row.status === "stopped" ? await requestsInFlight(database.read) : undefined;
-    const { notes } = this.#reportOf(row, requests);
+    const { notes, filesWarning } = this.#reportOf(row, requests);
     const workers = plan?.workers?.map(({ name, count }) => ({
       name,
       count,
@@ -387,6 +390,7 @@ export class Views {
       })),
       regions: plan?.regions ?? [],
       ...(notes && { notes }),
+      ...given("filesWarning", filesWarning ?? null),
       ...given("image", plan?.image ?? null),
       instances: instances.filter(({ worker }) => worker === undefined),
       ...(workers === undefined ? {} : { workers }),
@@ -482,7 +486,7 @@ export class Views {
     return rows
       .toSorted((one, other) => ids.indexOf(one.id) - ids.indexOf(other.id))
       .map((row) => this.#view(row))
-      .filter((view) => view.canRollBackTo);
+      .filter((view) => view.canRollBackTo || view.isLive);
   }
 
   #deployments() {
@@ -498,7 +502,7 @@ export class Views {
   }
 
   #view(row: DeploymentRow): DeploymentView {
-    const { builder, baseDomain } = this.#core;
+    const { builder, publicDomains } = this.#core;
     const { id, project, environment, environmentId, number, status, trigger, actor, createdAt } = row;
     const isVisible = (other: string): boolean =>
       this.#scope?.some((name) => isDeploymentOf(name, other)) ?? true;
@@ -521,7 +525,7 @@ export class Views {
       isLive,
       canRollBackTo: canRollBackTo(facts),
       ...(isLive ? given("awaited", row.replacingId) : {}),
-      host: `${id}.${baseDomain}`,
+      host: publicHostOf(id, publicDomains),
       source: JSON.parse(row.source) as DeploymentSource,
       ...given("sourceDigest", row.sourceDigest),
       ...given("endedAt", row.endedAt),
@@ -548,36 +552,6 @@ type DeploymentRow = Selectable<DeploymentTable> & {
   readonly earlierId: string | null;
   readonly deletionId: string | null;
 };
-
-/** Returns an environment's work in flight and its failed starts. */
-function activityOf(
-  { liveId, isStopped, overruledUpTo }: Selectable<EnvironmentTable>,
-  deployments: readonly DeploymentRow[],
-  requests: readonly RequestRow[],
-): Pick<EnvironmentView, "requests" | "isStopping" | "inFlight" | "startFailure" | "failedSwitches"> {
-  const switches = switchViews(requests);
-  // A version that a rollback, promotion or restart is starting has the same statuses as a new deployment.
-  const inFlight = deployments
-    .filter(({ status, liveAt }) => UNDER_WAY.includes(status) && liveAt === null)
-    .filter(({ id }) => switches.every(({ deployment }) => deployment !== id))
-    .map(({ id, number }) => ({
-      id,
-      number,
-      ...(number <= overruledUpTo && { isOverruled: true as const }),
-    }));
-  // A version that was live earlier keeps the failure of its last start until it starts successfully.
-  const failed = deployments.filter(
-    ({ status, failureCode }) => status === "stopped" && failureCode !== null,
-  );
-  const failedSwitches = failed.map(({ id }) => id).filter((id) => id !== liveId);
-  return {
-    ...(switches.length > 0 && { requests: switches }),
-    ...(isStopped === 0 && requests.some(({ kind }) => kind === "stop") && { isStopping: true }),
-    ...(inFlight.length > 0 && { inFlight }),
-    ...(failedSwitches.length > 0 && { failedSwitches }),
-    ...given("startFailure", failed.find(({ id }) => id === liveId)?.failureMessage ?? null),
-  };
-}
 
 function failureView(row: DeploymentRow, code: FailureCode): FailureView {
   const lines = row.failureLines === null ? [] : (JSON.parse(row.failureLines) as readonly string[]);

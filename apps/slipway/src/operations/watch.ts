@@ -1,5 +1,6 @@
+import { dispatch } from "../database/environment-state.ts";
 import { imagesToKeep } from "../database/images-to-keep.ts";
-import { deleteRequest, pendingRequests, requestsToStart } from "../database/requests.ts";
+import { pendingRequests, requestsToStart } from "../database/requests.ts";
 import { isFinal, UNDER_WAY } from "../model/deployment-status.ts";
 import { parsePlan } from "../model/plan.ts";
 import { PRODUCTION } from "../model/production.ts";
@@ -10,6 +11,7 @@ import type { Core } from "./core.ts";
 import { Deployments } from "./deployments.ts";
 import { recoverRequests } from "./requests.ts";
 import { deleteOld } from "./retention.ts";
+import { StoppedProduction } from "./stopped-production.ts";
 
 const INTERVAL_MS = 10_000;
 /**
@@ -28,12 +30,14 @@ const RETENTION_INTERVAL_MS = 3_600_000;
 export class Watch {
   readonly #core: Core;
   readonly #timers: readonly NodeJS.Timeout[];
+  readonly #stopped: StoppedProduction;
   #turn: Promise<void> = Promise.resolve();
   /** The time of the next check for old deployments. */
   #nextRetention = 0;
 
   constructor(core: Core, onWarning: (message: string) => void) {
     this.#core = core;
+    this.#stopped = new StoppedProduction(core);
     const enqueue = (work: () => Promise<void>): void => {
       this.#turn = this.#turn
         .then(work)
@@ -59,6 +63,7 @@ export class Watch {
     await this.#settleInterrupted();
     await this.#deleteOverdue();
     await this.#stopIdle();
+    await this.#stopped.restart();
     // All regions on this machine share one container engine.
     const local = this.#core.regions.find(({ takes }) => takes !== "images");
     await local?.pruneImages?.(() => imagesToKeep(this.#core.database.read));
@@ -134,7 +139,8 @@ export class Watch {
 
   /** Stops previews that have no traffic and no running commands. The next request restarts them. */
   async #stopIdle(): Promise<void> {
-    const { database, engine, services, clock, edge, regions, baseDomain } = this.#core;
+    const { database, engine, services, clock, edge, regions, baseDomain, publicDomains } = this.#core;
+    const domains = await database.read.selectFrom("domain").selectAll().execute();
     const rows = await database.read
       .selectFrom("environment")
       .innerJoin("deployment", "deployment.id", "environment.liveId")
@@ -151,7 +157,11 @@ export class Watch {
       if (regions.some((region) => names.includes(region.name) && region.edge?.isFullyResponsive === false))
         continue;
       const idleMs = settings?.idleStopMs ?? Number.POSITIVE_INFINITY;
-      const latest = Math.max(liveAt ?? 0, edge.lastVisit(`${label}.${baseDomain}`) ?? 0);
+      const hosts = [
+        ...[baseDomain, ...publicDomains].map((domain) => `${label}.${domain}`),
+        ...domains.filter(({ environmentId }) => environmentId === id).map(({ host }) => host),
+      ];
+      const latest = Math.max(liveAt ?? 0, ...hosts.map((host) => edge.lastVisit(host) ?? 0));
       if (clock.now() - latest < idleMs) continue;
       await engine.call(services.environment.stop, id, "idle");
     }
@@ -166,10 +176,10 @@ export async function endAbandoned(core: Core): Promise<void> {
   const { database, engine } = core;
   const rows = await database.read
     .selectFrom("deployment")
-    .select(["id", "status", "liveAt", "invocationId"])
+    .select(["id", "status", "liveAt", "invocationId", "environmentId"])
     .where("invocationId", "is not", null)
     .execute();
-  for (const { id, status, liveAt, invocationId } of rows) {
+  for (const { id, status, liveAt, invocationId, environmentId } of rows) {
     const row = engine.describe(invocationId ?? "");
     const isOver = row === undefined || row.result !== undefined;
     if (!isOver) {
@@ -190,7 +200,7 @@ export async function endAbandoned(core: Core): Promise<void> {
     }
     await database.change(async (change) => {
       await change.updateTable("deployment").set({ invocationId: null }).where("id", "=", id).execute();
-      await deleteRequest(change, id, core.clock.now());
+      await dispatch(change, environmentId, "finish", { id }, core.clock.now());
     });
   }
 }

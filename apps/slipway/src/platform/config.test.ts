@@ -67,6 +67,12 @@ describe("the settings", () => {
     assert.equal(open.authority, undefined, "nobody is asked without an address");
     assert.throws(() => edge({ host: "everywhere" }), /--host is "everywhere".*0\.0\.0\.0/);
     assert.throws(() => edge({ trustProxies: "nginx" }), /--trust-proxies: "nginx" is neither/);
+    assert.deepEqual(edge({ trustHeaders: "X-Real-IP, Remote-User" }).trustedHeaders, [
+      "x-real-ip",
+      "remote-user",
+    ]);
+    for (const trustHeaders of ["X-Forwarded-*", "X-Forwarded-For", "x-slipway-visit", "Host", "Upgrade"])
+      assert.throws(() => edge({ trustHeaders }), /^UsageError: --trust-headers: /, trustHeaders);
     assert.throws(() => edge({ acmeEmail: "ann@shop.example" }), /--tls-port 443/);
     assert.throws(() => edge({ tlsPort: "443", certificates: "none" }), /the directory .* does not exist/);
   });

@@ -12,6 +12,7 @@ import { reasonOf } from "../model/error-reason.ts";
 import { isRegistryPath } from "../model/image-name.ts";
 import { ALL_TAGS, readTagPatterns } from "../model/preview-tags.ts";
 import type { AuthoritySettings } from "../proxy/certificates/certificate-authority.ts";
+import { parseTrustedHeaders } from "../proxy/forwarded-headers.ts";
 import { FRONT_DEFAULTS } from "../proxy/front.ts";
 import type { EdgeConfig } from "../proxy/open-edge.ts";
 import { trustProxies } from "../proxy/origin.ts";
@@ -19,11 +20,16 @@ import type { ContainerSettings } from "../runtimes/containers/containers.ts";
 import { containerSocket } from "../runtimes/containers/engine-address.ts";
 import { readClusters, type ClusterSettings } from "../runtimes/kubernetes/cluster-settings.ts";
 import { DEFAULT_DATA, SAMPLE_DIRECTORY } from "./installation.ts";
+import { PUBLIC_SETTINGS, readPublicAddress, type PublicAddress } from "./public-address.ts";
+import { readSecretFiles, SECRET_FILE_SETTINGS, type SecretFiles } from "./secret-files.ts";
+import { readSetting, text, UsageError, whole, type Setting } from "./setting.ts";
+
+export { readSetting, UsageError, type Setting };
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** Slipway's configuration on this machine. */
-export interface Config {
+export interface Config extends PublicAddress, SecretFiles {
   readonly dataDirectory: string;
   /** The MySQL address. If undefined, Slipway uses a SQLite file in the data directory. */
   readonly database: MysqlAddress | undefined;
@@ -42,8 +48,6 @@ export interface Config {
   readonly lingerMs: number;
   /** The local regions. The first is the default for applications that specify none. */
   readonly regions: readonly string[];
-  /** The domain that follows an application's name in its host name. */
-  readonly baseDomain: string;
   /** The maximum number of concurrent instances across all applications. */
   readonly instancesMax: number;
   /** The host and path under which built images are stored. If undefined, they are stored in Slipway's own registry. */
@@ -81,23 +85,6 @@ export interface BackupConfig {
   readonly keep: number;
 }
 
-export class UsageError extends Error {
-  override readonly name = "UsageError";
-}
-
-/** A setting that can be given as a flag or an environment variable. */
-export interface Setting<Value> {
-  /** The flag as shown in the help, such as "--edge-port N". */
-  readonly flag: string;
-  readonly variable: string;
-  readonly help: string;
-  /** Returns undefined if the text is not valid. */
-  readonly read: (text: string) => Value | undefined;
-  /** A description of the valid values, which completes the error message "… must be …". */
-  readonly expected: string;
-  readonly standard: Value;
-}
-
 /** The built-in regions, which always exist. */
 const REGIONS: readonly string[] = ["fra", "iad"];
 const REGION_NAME = /^[a-z][a-z0-9-]{0,30}$/;
@@ -124,6 +111,7 @@ export const SETTINGS = {
     "--api-host ADDRESS",
     "listen address of the dashboard and API, such as 0.0.0.0 for all interfaces; if set, every client needs a token; default: local access only, without tokens",
   ),
+  ...SECRET_FILE_SETTINGS,
   limitedTokens: text(
     "--limited-tokens KIND",
     'what project-limited tokens can deploy: "all", or "images" to prevent their code from running on this machine; default: all',
@@ -136,6 +124,7 @@ export const SETTINGS = {
     "--host ADDRESS",
     "listen address for application traffic; 0.0.0.0 for all interfaces; default: 127.0.0.1",
   ),
+  ...PUBLIC_SETTINGS,
   tlsPort: text("--tls-port N", "port for HTTPS traffic; default: none"),
   certificates: text(
     "--certificates DIR",
@@ -154,6 +143,10 @@ export const SETTINGS = {
   trustProxies: text(
     "--trust-proxies LIST",
     "proxies trusted to report client addresses; default: 127.0.0.0/8,::1",
+  ),
+  trustHeaders: text(
+    "--trust-headers LIST",
+    "headers that only a trusted proxy can send to applications, such as X-Forwarded-Email; the proxy must set or remove them in every request; default: none",
   ),
   database: text(
     "--database URL",
@@ -265,8 +258,9 @@ export type GivenSettings = { readonly [Name in keyof typeof SETTINGS]?: string 
 export function readConfig(given: GivenSettings, environment: Environment, cwd: string): Config {
   const value = <Value>(name: keyof typeof SETTINGS, setting: Setting<Value>): Value =>
     readSetting(setting, given[name] ?? environment[setting.variable]);
+  const rows = readRowsConfig(given, environment, cwd);
   return {
-    ...readRowsConfig(given, environment, cwd),
+    ...rows,
     sampleDirectory: SAMPLE_DIRECTORY,
     edgePort: value("edgePort", SETTINGS.edgePort),
     edge: edgeConfig((name) => value(name, SETTINGS[name]), userFolder(environment, cwd)),
@@ -277,7 +271,12 @@ export function readConfig(given: GivenSettings, environment: Environment, cwd: 
     healthTimeoutMs: 1_000 * value("healthTimeout", SETTINGS.healthTimeout),
     lingerMs: 1_000 * (value("linger", SETTINGS.linger) ?? Number.POSITIVE_INFINITY),
     regions: value("regions", SETTINGS.regions),
-    baseDomain: "localhost",
+    ...readPublicAddress((name) => given[name] ?? environment[SETTINGS[name].variable]),
+    ...readSecretFiles(
+      (name) => value(name, SETTINGS[name]),
+      userFolder(environment, cwd),
+      rows.dataDirectory,
+    ),
     instancesMax: value("instancesMax", SETTINGS.instancesMax),
     previewTags: value("previewTags", SETTINGS.previewTags),
     ...registryConfig((name) => value(name, SETTINGS[name]), userFolder(environment, cwd)),
@@ -316,51 +315,6 @@ export function commandFlags({ dataDirectory }: Pick<Config, "dataDirectory">): 
   if (process.platform === "win32") return ` --data "${dataDirectory}"`;
   // Avoid double quotes if the path contains characters that a shell would still expand inside them.
   return ` --data ${/[$`!]/.test(dataDirectory) ? shellWord(dataDirectory) : JSON.stringify(dataDirectory)}`;
-}
-
-/** Parses a setting. Returns the default if `text` is empty. Throws `UsageError` if `text` is invalid. */
-export function readSetting<Value>(
-  { flag, read: parse, expected, standard }: Setting<Value>,
-  text = "",
-): Value {
-  if (text === "") return standard;
-  const value = parse(text);
-  if (value !== undefined) return value;
-  throw new UsageError(`${flag.split(" ")[0]} is "${text}", but must be ${expected}.`);
-}
-
-function text(flag: string, help: string): Setting<string | undefined> {
-  return {
-    flag,
-    variable: variableOf(flag),
-    help,
-    read: (given) => given.trim() || undefined,
-    expected: "a string",
-    standard: undefined,
-  };
-}
-
-function variableOf(flag: string): string {
-  const [name = ""] = flag.slice(2).split(" ");
-  return `SLIPWAY_${name.toUpperCase().replaceAll("-", "_")}`;
-}
-
-function whole(
-  flag: string,
-  help: string,
-  { standard, max }: { readonly standard: number; readonly max: number },
-): Setting<number> {
-  return {
-    flag,
-    variable: variableOf(flag),
-    help,
-    read: (text) => {
-      const value = Number(text);
-      return Number.isInteger(value) && value >= 0 && value <= max ? value : undefined;
-    },
-    expected: `an integer from 0 to ${max}`,
-    standard,
-  };
 }
 
 /** The location of the database. This is all that a command needs to access the database without a running Slipway. */
@@ -474,7 +428,7 @@ type EdgeSetting =
   | "tlsPort"
   | "certificates"
   | `acme${"Email" | "Server" | "EabId" | "EabKeyFile"}`
-  | "trustProxies";
+  | `trust${"Proxies" | "Headers"}`;
 
 function edgeConfig(given: (name: EdgeSetting) => string | undefined, from: string): EdgeConfig {
   const host = given("host") ?? FRONT_DEFAULTS.host;
@@ -498,9 +452,18 @@ function edgeConfig(given: (name: EdgeSetting) => string | undefined, from: stri
     host,
     tlsPort: tlsPort === undefined ? undefined : readSetting(TLS_PORT, tlsPort),
     trustedProxies,
+    trustedHeaders: trustedHeadersOf(given("trustHeaders")),
     certificateFolder,
     authority: authorityOf(given, from),
   };
+}
+
+function trustedHeadersOf(list = ""): readonly string[] {
+  try {
+    return parseTrustedHeaders(list);
+  } catch (error) {
+    throw new UsageError(`--trust-headers: ${reasonOf(error)}.`);
+  }
 }
 
 function authorityOf(

@@ -6,6 +6,7 @@ import { LocalBuilder, type LocalBuilderOptions } from "../builders/local-builde
 import { DatabaseRecorder } from "../database/database-recorder.ts";
 import { LocalImages } from "../images/local-images.ts";
 import type { Images } from "../model/interfaces/images.ts";
+import { LOCAL_DOMAIN } from "../model/public-hosts.ts";
 import type { BegunDeployment } from "../operations/deployments.ts";
 import type { EdgeServer } from "../proxy/edge-server.ts";
 import { openEdge } from "../proxy/open-edge.ts";
@@ -69,7 +70,7 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
   await mkdir(workDirectory, { recursive: true });
 
   const database = await openRows(config, events);
-  const secrets = FileSecrets.open(join(owner, "secrets.key"));
+  const secrets = FileSecrets.open(join(owner, "secrets.key"), config.secretsKey);
   const stores = await openStores(config, secrets, events.onWarning);
   const { store, objects } = stores;
   const hasClusters = config.kubernetes.length > 0;
@@ -95,9 +96,9 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
   const identity = secrets.derive("kubernetes");
   const regions = [...local, ...(await openClusters(config, { identity, images, logPath, onWarning }))];
   const front = openEdge({ config: config.edge, clock, dataDirectory: owner, lingerMs, regions, onWarning });
-  const { baseDomain, instancesMax } = config;
+  const hostNames = { baseDomain: LOCAL_DOMAIN, publicDomains: config.publicDomains };
   const { edge } = front;
-  const desired = new DesiredState({ database, secrets, regions, edge, baseDomain, onWarning });
+  const desired = new DesiredState({ database, secrets, regions, edge, ...hostNames, onWarning });
   const workspace = {
     remove: (deployment: string): Promise<void> =>
       rm(join(deploymentsDirectory, deployment), { recursive: true, force: true }),
@@ -123,8 +124,8 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
     images,
     repositories,
     clock,
-    baseDomain,
-    instancesMax,
+    ...hostNames,
+    instancesMax: config.instancesMax,
     caches,
     deploymentsDirectory,
     dataDirectory: owner,

@@ -26,6 +26,7 @@ import type { Config } from "./config.ts";
 import { programOf } from "./installation.ts";
 import { disown, resumePaused } from "./left-running.ts";
 import { openMachine, type LocalMachine, type PlatformEvents } from "./local-machine.ts";
+import { urlOfHost } from "./public-address.ts";
 import { systemClock } from "./system-clock.ts";
 import { upgradeData } from "./upgrade/upgrade.ts";
 
@@ -60,6 +61,7 @@ export class Platform extends Operations {
   readonly #engine: Holdfast;
   readonly #machine: LocalMachine;
   readonly #program: string;
+  readonly #publicProxy: Config["publicProxy"];
   readonly #schedule: BackupSchedule | undefined;
   readonly #watch: Watch;
   readonly #news: InstanceNews;
@@ -68,7 +70,7 @@ export class Platform extends Operations {
     readonly core: Core;
     readonly engine: Holdfast;
     readonly machine: LocalMachine;
-    readonly program: string;
+    readonly config: Config;
     readonly leftovers: number;
     readonly edgePort: number;
     readonly events: PlatformEvents;
@@ -80,7 +82,8 @@ export class Platform extends Operations {
     this.#core = core;
     this.#engine = parts.engine;
     this.#machine = parts.machine;
-    this.#program = parts.program;
+    this.#program = programOf(parts.config.environment);
+    this.#publicProxy = parts.config.publicProxy;
     this.#watch = new Watch(core, onWarning);
     this.#news = new InstanceNews(core, onWarning);
     this.leftovers = parts.leftovers;
@@ -151,8 +154,9 @@ export class Platform extends Operations {
     // 3. Start the desired instances and serve the live deployments.
     await machine.desired.apply();
     const edgePort = await machine.edge.listen(config.edgePort);
-    const program = programOf(config.environment);
-    return new Platform({ core, engine, machine, program, leftovers, edgePort, events, schedule });
+    const platform = new Platform({ core, engine, machine, config, leftovers, edgePort, events, schedule });
+    for (const conflict of await platform.domains.conflicts()) events.onWarning(conflict);
+    return platform;
   }
 
   /** Aborts when `close` is called. */
@@ -161,7 +165,7 @@ export class Platform extends Operations {
   }
 
   urlOf(host: string): string {
-    return `http://${host}:${this.edgePort}`;
+    return urlOfHost(host, this.edgePort, this.#publicProxy);
   }
 
   machine(scope?: Scope): Promise<MachineView> {

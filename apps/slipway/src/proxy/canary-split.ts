@@ -1,6 +1,8 @@
 import type { EdgeCanary } from "../model/interfaces/edge.ts";
+import type { SampleVersion } from "../model/traffic-counts.ts";
+import type { Purpose } from "./request-purpose.ts";
 import type { Target } from "./snapshot.ts";
-import { cookieAttributes, type TargetChoice, type ClientIdentity } from "./target-choice.ts";
+import { cookieAttributes, instanceIn, type TargetChoice, type ClientIdentity } from "./target-choice.ts";
 import type { Measured, Traffic } from "./traffic.ts";
 
 /** The number of positions per percentage point. A client is in the canary's share if its position is below the share. */
@@ -8,11 +10,29 @@ const POSITIONS_PER_PERCENT = 100;
 const POSITIONS = 100 * POSITIONS_PER_PERCENT;
 /** The value is CANARY:POSITION:REGION. It names the canary, so that each release is tested on different clients. */
 const COOKIE = /(?:^|;\s*)slipway-canary=([^:;]+):(\d{1,4}):([^;]+)/;
+/** Names the canary from which a browser has loaded a page. */
+const PAGE_COOKIE = /(?:^|;\s*)slipway-canary-page=([^;]+)/;
+const [CLIENT_ERROR, NOT_FOUND, UNAVAILABLE] = [400, 404, 503];
 
 /** A deployment and the instances of it that a request may be sent to. */
 export interface Version {
   readonly deployment: string;
   readonly targets: readonly Target[];
+  /** True if the choice of an instance must not change the client's affinity. */
+  readonly isPerRequest?: true;
+}
+
+export interface SplitParts {
+  readonly choice: TargetChoice;
+  readonly traffic: Traffic;
+  /** Returns a number from 0 to 1. */
+  readonly random: () => number;
+}
+
+/** A client's position, and the region whose percentage applies to the client. */
+interface Assignment {
+  readonly position: number;
+  readonly region: string;
 }
 
 export interface SplitRoute {
@@ -31,21 +51,26 @@ export interface SplitRoute {
 export class CanarySplit {
   readonly #request: Measured;
   readonly #client: ClientIdentity;
-  readonly #choice: TargetChoice;
-  readonly #traffic: Traffic;
+  readonly #purpose: Purpose;
+  readonly #parts: SplitParts;
   /** The position of a client without a cookie. It stays the same for all attempts of the request. */
-  readonly #position = Math.floor(Math.random() * POSITIONS);
+  readonly #position: number;
+  /** The route of the latest `choose`. */
+  #route: SplitRoute | undefined;
   /** The canary that the latest `choose` returned. Undefined if it returned the live version. */
   #chosenCanary: string | undefined;
+  /** The version that was chosen first and does not have the requested asset. */
+  #lacking: SampleVersion | undefined;
   #hasCanaryFailed = false;
   #isFallbackCounted = false;
   #newCookie: string | undefined;
 
-  constructor(request: Measured, client: ClientIdentity, choice: TargetChoice, traffic: Traffic) {
+  constructor(request: Measured, client: ClientIdentity, purpose: Purpose, parts: SplitParts) {
     this.#request = request;
     this.#client = client;
-    this.#choice = choice;
-    this.#traffic = traffic;
+    this.#purpose = purpose;
+    this.#parts = parts;
+    this.#position = Math.floor(parts.random() * POSITIONS);
   }
 
   /**
@@ -53,28 +78,57 @@ export class CanarySplit {
    * to the canary but only the live version can serve it, also counts a failure of the canary, unless its health is unknown.
    */
   choose(route: SplitRoute, silent: ReadonlySet<string>): Version {
+    const { choice, traffic } = this.#parts;
     const { canary, live, canaryTargets, isPerRequest } = route;
     const { step, deployment, percent } = canary;
-    const liveRegion = this.#regionOf(live.targets, isPerRequest, silent);
-    const { position, region } = this.#assign(route, liveRegion, silent);
+    this.#route = route;
+    const alternative = this.#lacking && this.#chooseAlternative(route, this.#lacking, silent);
+    if (alternative !== undefined) return alternative;
+    const cookie = this.#cookieOf(route);
+    const isSpread = canary.spreadsRegions === true && instanceIn(live.targets, this.#client) === undefined;
+    const liveRegion = isSpread
+      ? this.#randomRegion(live.targets, silent, cookie?.region)
+      : this.#regionOf(live.targets, isPerRequest, silent);
+    const { position, region } = this.#assign(route, cookie, liveRegion, silent);
     const share = Object.hasOwn(percent, region) ? (percent[region] ?? 0) : 0;
-    if (position < share * POSITIONS_PER_PERCENT) {
+    const isSuspended = liveRegion !== undefined && traffic.isUnattended();
+    if (position < share * POSITIONS_PER_PERCENT && !isSuspended) {
       const targets = canaryTargets.filter((target) => target.region === region);
-      const isUsable = !this.#hasCanaryFailed && this.#choice.usable(targets, silent).length > 0;
+      const isUsable = !this.#hasCanaryFailed && choice.usable(targets, silent).length > 0;
       this.#request.canary = { step, region, deployment };
       if (isUsable || liveRegion === undefined) {
         this.#chosenCanary = deployment;
         return { deployment, targets };
       }
       if (!this.#isFallbackCounted && (this.#hasCanaryFailed || !route.unchecked.includes(region))) {
-        this.#traffic.countFallback(this.#request);
+        traffic.countFallback(this.#request, this.#request.canary, UNAVAILABLE);
         this.#isFallbackCounted = true;
       }
     }
     this.#chosenCanary = undefined;
     this.#request.canary = { step, region: liveRegion ?? region, deployment: live.deployment };
-    if (!isPerRequest) return live;
+    if (!isPerRequest && !isSpread) return live;
     return { ...live, targets: live.targets.filter((target) => target.region === liveRegion) };
+  }
+
+  /**
+   * Inspects the response to an attempt. Returns true if it must be discarded, because it lacks an asset that the other version
+   * may have. A page can come from either version: it may be older than the rollout, or the client may not send cookies.
+   */
+  declines(status: number, isMissing: boolean): boolean {
+    const [request, route, lacking] = [this.#request, this.#route, this.#lacking];
+    if ((this.#purpose !== "asset" && this.#purpose !== "file") || route === undefined) return false;
+    if (lacking === undefined) {
+      const isCanary = this.#chosenCanary !== undefined;
+      if (!isMissing || this.#alternatives(route, isCanary, new Set()).length === 0) return false;
+      this.#lacking = request.canary;
+      request.arrivedAt = performance.now(); // The second version is not slower because the first lacks the asset.
+      return true;
+    }
+    if (isMissing) request.canary = lacking;
+    else if (status < CLIENT_ERROR && this.#failsAfterPromotion(route, lacking))
+      this.#parts.traffic.countFallback(request, lacking, NOT_FOUND);
+    return false;
   }
 
   /** Records a failed attempt. Returns true if it was sent to the canary, in which case a retry prefers the live version. */
@@ -89,15 +143,59 @@ export class CanarySplit {
     return this.#newCookie && `slipway-canary=${this.#newCookie}${cookieAttributes(isSecure)}`;
   }
 
-  /** Returns the client's position, and the region whose percentage applies to the client. */
+  /** Returns the Set-Cookie value that records a page from the canary. Undefined if the client needs no new cookie. */
+  pageCookie(isSecure: boolean): string | undefined {
+    const canary = this.#chosenCanary;
+    const isPage = this.#purpose === "page" && this.#route?.isPerRequest === false;
+    if (!isPage || canary === undefined || this.#hasPageOf(canary)) return undefined;
+    return `slipway-canary-page=${canary}${cookieAttributes(isSecure)}`;
+  }
+
+  /** Returns true if the canary lacks the asset, and a page of the live version does not explain the request. */
+  #failsAfterPromotion({ canary }: SplitRoute, { deployment }: SampleVersion): boolean {
+    return deployment === canary.deployment && (this.#purpose === "file" || this.#hasPageOf(deployment));
+  }
+
+  #hasPageOf(deployment: string): boolean {
+    return PAGE_COOKIE.exec(this.#client.cookie ?? "")?.[1] === deployment;
+  }
+
+  /** Returns the usable instances of the other version. */
+  #alternatives(route: SplitRoute, isCanary: boolean, silent: ReadonlySet<string>): readonly Target[] {
+    if (this.#hasCanaryFailed) return [];
+    return this.#parts.choice.usable(isCanary ? route.live.targets : route.canaryTargets, silent);
+  }
+
+  /** Chooses the other version for an asset, preferably in the same region. */
+  #chooseAlternative(
+    route: SplitRoute,
+    lacking: SampleVersion,
+    silent: ReadonlySet<string>,
+  ): Version | undefined {
+    const isFromCanary = lacking.deployment === route.canary.deployment;
+    const all = this.#alternatives(route, isFromCanary, silent);
+    const region = this.#randomRegion(all, silent, lacking.region);
+    if (region === undefined) return undefined;
+    const { deployment } = isFromCanary ? route.live : route.canary;
+    this.#chosenCanary = isFromCanary ? undefined : deployment;
+    this.#request.canary = { step: route.canary.step, region, deployment };
+    return { deployment, targets: all.filter((target) => target.region === region), isPerRequest: true };
+  }
+
+  #cookieOf({ canary, isPerRequest }: SplitRoute): Assignment | undefined {
+    const cookie = isPerRequest ? null : COOKIE.exec(this.#client.cookie ?? "");
+    if (cookie?.[1] !== canary.deployment) return undefined;
+    return { position: Number(cookie[2]), region: cookie[3] ?? "" };
+  }
+
   #assign(
     { canary, live, canaryTargets, isPerRequest }: SplitRoute,
+    cookie: Assignment | undefined,
     liveRegion: string | undefined,
     silent: ReadonlySet<string>,
-  ): { readonly position: number; readonly region: string } {
-    const cookie = isPerRequest ? null : COOKIE.exec(this.#client.cookie ?? "");
-    const [, , digits, known = ""] = cookie?.[1] === canary.deployment ? cookie : [];
-    const position = digits === undefined ? this.#position : Number(digits);
+  ): Assignment {
+    const { position = this.#position, region: known = "" } = cookie ?? {};
+    this.#request.client = cookie?.position;
     // A region in which neither version has an instance is down or out of reach. That is not the canary's failure.
     const isInKnown = (target: Target): boolean => target.region === known;
     const region =
@@ -115,10 +213,20 @@ export class CanarySplit {
     isPerRequest: boolean,
     silent: ReadonlySet<string>,
   ): string | undefined {
-    if (!isPerRequest) return this.#choice.choose(targets, this.#client, silent, false)?.region;
+    if (!isPerRequest) return this.#parts.choice.choose(targets, this.#client, silent, false)?.region;
     // Do not use the least busy instance. The canary relieves the live instances of its region, so that region would attract
     // the traffic of the other regions.
-    const usable = this.#choice.usable(targets, silent);
-    return usable[Math.floor(Math.random() * usable.length)]?.region;
+    return this.#randomRegion(targets, silent, undefined);
+  }
+
+  /** Returns `preferred` if it has a usable instance, and otherwise the region of a random usable instance. */
+  #randomRegion(
+    targets: readonly Target[],
+    silent: ReadonlySet<string>,
+    preferred: string | undefined,
+  ): string | undefined {
+    const usable = this.#parts.choice.usable(targets, silent);
+    if (usable.some(({ region }) => region === preferred)) return preferred;
+    return usable[Math.floor(this.#parts.random() * usable.length)]?.region;
   }
 }

@@ -26,6 +26,12 @@ describe("the edge proxy", () => {
   });
   afterEach(() => harness[Symbol.asyncDispose]());
 
+  it("needs certificates for environments, but not for single versions", () => {
+    edge.route("shop.apps.example", { deployment: "shop-1", environment: "env_shop", version: 1 });
+    edge.route("shop-1.apps.example", { deployment: "shop-1", version: 1 });
+    assert.deepEqual(edge.hosts(), ["shop.apps.example"]);
+  });
+
   it("distinguishes applications by host name", async () => {
     fra.serve("shop-1", await serve((_, response) => response.end("shop")));
     fra.serve("blog-1", await serve((_, response) => response.end("blog")));

@@ -152,9 +152,13 @@ export class EdgeServer implements Edge {
     this.#parts.push(part);
   }
 
-  /** Returns the host names that route to a deployment. */
+  /** Returns the host names that need a certificate. Omits each version's own name, which would exhaust a CA's rate limit. */
   hosts(): readonly string[] {
-    return [...this.#routes].flatMap(([host, { deployment }]) => (deployment === undefined ? [] : [host]));
+    return [...this.#routes].flatMap(([host, { deployment, environment }]) =>
+      deployment === undefined || (environment === undefined && host.startsWith(`${deployment}.`))
+        ? []
+        : [host],
+    );
   }
 
   /**

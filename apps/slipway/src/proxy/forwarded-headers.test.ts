@@ -62,3 +62,27 @@ describe("headers at the edge proxy", () => {
     assert.match(await harness.talk(`GET / HTTP/1.0\r\nHost: ${HOST}\r\n\r\n`), /^HTTP\/1\.1 200 /);
   });
 });
+
+describe("identity headers", () => {
+  const sent = ["X-Forwarded-Email", "Remote-User", "Remote_User", "X-Forwarded-Groups"];
+  const trustedHeaders = ["x-forwarded-email", "remote-user"];
+  for (const [title, settings, expected] of [
+    ["reach the application from a trusted proxy if they are listed", { trustedHeaders }, trustedHeaders],
+    ["are removed if the peer is not trusted", { trustedHeaders, trustedProxies: ["192.0.2.1"] }, []],
+    ["of the X-Forwarded family are removed by default", {}, ["remote-user", "remote_user"]],
+  ] as const) {
+    it(title, async () => {
+      await using edge = await EdgeHarness.open(settings);
+      edge.route("shop-1", 1);
+      const seen: string[][] = [];
+      const port = await edge.serve(({ headers }, response) => {
+        seen.push(Object.keys(headers).filter((name) => headers[name] === "ada"));
+        response.end();
+      });
+      edge.fra.serve("shop-1", port);
+      const lines = sent.map((name) => `${name}: ada\r\n`).join("");
+      for (const request of [GET, UPGRADE]) await edge.talk(request.replace(/\r\n$/, `${lines}\r\n`));
+      assert.deepEqual(seen, [expected, expected]);
+    });
+  }
+});

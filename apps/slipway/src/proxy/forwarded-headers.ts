@@ -28,9 +28,35 @@ export const VISIT_HEADER = "x-slipway-visit";
 
 /**
  * Headers that identify a request's origin. The edge proxy drops the client's values and sets its own, because an
- * application cannot tell which values to trust.
+ * application cannot tell which values to trust. That includes a trusted proxy's values unless the operator has listed the
+ * header, because a proxy usually forwards the headers that it does not set itself.
  */
 const OWN = /^(x-forwarded-.*|forwarded|x-real-ip|x-slipway-visit)$/;
+
+/** Headers that the edge proxy sets itself, or needs in order to forward a request. */
+const RESERVED = /^(x-forwarded-(for|host|proto)|forwarded|x-slipway-.*)$/;
+
+/** Parses a list of header names into lowercase names. Throws if an entry cannot be a trusted header. */
+export function parseTrustedHeaders(list: string): readonly string[] {
+  const entries = list.split(/[\s,]+/).filter((entry) => entry !== "");
+  return entries.map((entry) => {
+    const name = entry.toLowerCase();
+    if (!/^[a-z0-9-]+$/.test(name))
+      throw new RangeError(
+        `"${entry}" is not a header name of letters, digits and hyphens, such as X-Forwarded-Email`,
+      );
+    if (RESERVED.test(name) || HOP_BY_HOP.has(name) || INDISPENSABLE.has(name))
+      throw new RangeError(`the edge proxy manages "${entry}" itself. Remove it from the list`);
+    return name;
+  });
+}
+
+function isRemoved(name: string, { isFromProxy, trustedHeaders }: Origin): boolean {
+  if (trustedHeaders.length === 0) return OWN.test(name);
+  if (trustedHeaders.includes(name)) return !isFromProxy;
+  // CGI, WSGI and Rack give `X_User` and `X-User` the same name, but a proxy overwrites only the second.
+  return OWN.test(name) || trustedHeaders.includes(name.replaceAll(/[_.]/g, "-"));
+}
 
 /**
  * Returns the request's path. Removes the scheme and host if the request target is an absolute URL, as it is in requests
@@ -50,7 +76,7 @@ export function requestHeaders(request: IncomingMessage, origin: Origin): string
   const isChunked = request.headers["transfer-encoding"] !== undefined;
   return [
     ...(isChunked ? ["Transfer-Encoding", "chunked"] : []),
-    ...forwarded(request, (name) => OWN.test(name)),
+    ...forwarded(request, (name) => isRemoved(name, origin)),
     "X-Forwarded-For",
     origin.addresses,
     "X-Forwarded-Host",

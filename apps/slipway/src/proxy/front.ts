@@ -12,6 +12,8 @@ export interface FrontSettings {
   readonly tlsPort: number | undefined;
   /** The proxies whose forwarding headers are trusted, as addresses or networks such as 10.0.0.0/8. */
   readonly trustedProxies: readonly string[];
+  /** The lowercase names of the headers that are forwarded from trusted proxies, and removed from all other requests. */
+  readonly trustedHeaders: readonly string[];
   /** How long a request can wait for a held route to open or for an instance to become available, in milliseconds. */
   readonly heldMsMax: number;
 }
@@ -21,6 +23,7 @@ export const FRONT_DEFAULTS: FrontSettings = {
   port: 0,
   tlsPort: undefined,
   trustedProxies: ["127.0.0.0/8", "::1"],
+  trustedHeaders: [],
   heldMsMax: 30_000,
 };
 

@@ -9,7 +9,7 @@ import type { FrontSettings } from "./front.ts";
 import { RegionalEdgeServer, type EdgeRegion } from "./regional-edge-server.ts";
 
 /** Command-line settings that determine how clients reach the applications. */
-export type EdgeConfig = Pick<FrontSettings, "host" | "tlsPort" | "trustedProxies"> & {
+export type EdgeConfig = Pick<FrontSettings, "host" | "tlsPort" | "trustedProxies" | "trustedHeaders"> & {
   /** The directory that contains certificates and private keys. */
   readonly certificateFolder: string | undefined;
   readonly authority: AuthoritySettings | undefined;

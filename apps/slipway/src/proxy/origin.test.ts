@@ -31,6 +31,8 @@ describe("the origin of a request", () => {
       host: "shop.example",
       protocol: "http",
       forwarded: `for=${STRANGER};host="shop.example";proto=http`,
+      isFromProxy: false,
+      trustedHeaders: [],
     });
   });
 

@@ -12,6 +12,10 @@ export interface Origin {
   readonly protocol: string;
   /** The Forwarded header, which carries the same information. */
   readonly forwarded: string;
+  /** True if the connection's peer is a trusted proxy. */
+  readonly isFromProxy: boolean;
+  /** See `FrontSettings.trustedHeaders`. */
+  readonly trustedHeaders: readonly string[];
 }
 
 /** Parses the trusted proxies, given as addresses or as networks such as 10.0.0.0/8. Throws if an entry is neither. */
@@ -30,11 +34,16 @@ export function trustProxies(entries: readonly string[]): BlockList {
 }
 
 /** Determines a request's origin from the connection, or from the forwarding headers if the peer is a trusted proxy. */
-export function originOf(request: IncomingMessage, trusted: BlockList): Origin {
+export function originOf(
+  request: IncomingMessage,
+  trusted: BlockList,
+  trustedHeaders: readonly string[] = [],
+): Origin {
   const { headers, socket } = request;
   const peer = plainAddress(socket.remoteAddress ?? "");
   const own = { host: headers.host ?? "", protocol: socket instanceof TLSSocket ? "https" : "http" };
-  if (!isTrusted(peer, trusted)) return origin({ ...own, address: peer, addresses: peer });
+  if (!isTrusted(peer, trusted))
+    return origin({ ...own, address: peer, addresses: peer, isFromProxy: false, trustedHeaders });
   const said = forwardedOf(headers.forwarded);
   const addresses = textOf(headers["x-forwarded-for"]) ?? said.addresses ?? peer;
   return {
@@ -43,6 +52,8 @@ export function originOf(request: IncomingMessage, trusted: BlockList): Origin {
       addresses,
       host: textOf(headers["x-forwarded-host"]) ?? said.host ?? own.host,
       protocol: textOf(headers["x-forwarded-proto"]) ?? said.protocol ?? own.protocol,
+      isFromProxy: true,
+      trustedHeaders,
     }),
     ...(headers.forwarded === undefined ? {} : { forwarded: headers.forwarded }),
   };

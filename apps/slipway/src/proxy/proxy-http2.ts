@@ -179,6 +179,7 @@ class Http2Exchange {
     const status = Number(headers[":status"]);
     const isAll = (flags & NGHTTP2_FLAG_END_STREAM) !== 0;
     this.#outgoing.setTimeout(0);
+    if (this.#exchange.declines(status, headers["content-type"])) return this.#giveUp({ kind: "declined" });
     try {
       const fields = fieldsOf(responseHeaders({ headers, rawHeaders }, additions));
       for (const [name, value] of Object.entries(fields)) response.setHeader(name, value);
@@ -203,6 +204,7 @@ class Http2Exchange {
       return;
     }
     const units = request.method === "GET" ? streamOf(headers) : undefined;
+    if (!this.#isGrpcAnswer && streamOf(headers) === undefined) this.#exchange.onBody(this.#outgoing);
     const keep = this.#relay(units ?? BYTES, headers["content-length"] !== undefined);
     if (units === undefined) return;
     keep();

@@ -6,7 +6,7 @@ import {
   type InformationEvent,
   type ServerResponse,
 } from "node:http";
-import { Transform } from "node:stream";
+import { Transform, type Readable } from "node:stream";
 
 import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
 import { pathOf, requestHeaders, responseHeaders } from "./forwarded-headers.ts";
@@ -24,6 +24,8 @@ export const CONNECT_MS_MAX = 1_000;
  * milliseconds.
  */
 const CONTINUE_MS_MAX = 1_000;
+/** How long the body of a declined response may take, in milliseconds. */
+const DISCARD_MS_MAX = 1_000;
 /** The lowest status code of a final response. Lower codes are informational (1xx). */
 const FINAL_STATUS_MIN = 200;
 const EARLY_HINTS = 103;
@@ -40,17 +42,23 @@ export interface Exchange {
   readonly passage: Passage;
   /** Called after the headers of a streaming response have been forwarded. */
   readonly onStream: (close: CloseStream) => void;
+  /** Called first when the instance responds. Returns true if the response must be discarded. */
+  readonly declines: (status: number, contentType: string | undefined) => boolean;
   /** Called when the response starts. */
   readonly onHead: () => void;
   /** Called when the result is known, with its HTTP status. The result of a gRPC call is known only at its end. */
   readonly onStatus: (status: number) => void;
   /** Called after `onStatus` if the instance aborts the response body. */
   readonly onCutOff: () => void;
+  /** Called immediately before a body is forwarded, unless the response is an event stream or a gRPC response. */
+  readonly onBody: (source: Readable) => void;
 }
 
 export type Outcome =
   /** The client received a response or disconnected. */
   | { readonly kind: "over" }
+  /** The instance's response was discarded, and nothing was sent to the client. */
+  | { readonly kind: "declined" }
   /** The attempt failed before anything was sent to the client. */
   | {
       readonly kind: "failed";
@@ -115,6 +123,12 @@ export function proxyRequest(exchange: Exchange, { address }: Target, agent: Age
       const { statusCode = 0 } = incoming;
       // Node's parser accepts some status codes that cannot be written as a final response.
       if (statusCode < FINAL_STATUS_MIN) return fail(`it returned status ${statusCode}`);
+      if (exchange.declines(statusCode, incoming.headers["content-type"])) {
+        isAnswered = true;
+        response.off("close", onClientGone);
+        discard(incoming);
+        return resolve({ kind: response.destroyed ? "over" : "declined" });
+      }
       onHead();
       try {
         // Omit the instance's reason phrase. It carries no meaning, and Node may reject it.
@@ -133,8 +147,16 @@ export function proxyRequest(exchange: Exchange, { address }: Target, agent: Age
   });
 }
 
-function passBody(incoming: IncomingMessage, { request, response, onStream, onCutOff }: Exchange): void {
+/** Reads a short body to its end, so that its connection can be reused. */
+function discard(incoming: IncomingMessage): void {
+  const timeout = setTimeout(() => incoming.destroy(), DISCARD_MS_MAX).unref();
+  incoming.once("close", () => clearTimeout(timeout)).resume();
+}
+
+function passBody(incoming: IncomingMessage, exchange: Exchange): void {
+  const { request, response, onStream, onCutOff, onBody } = exchange;
   const units = streamOf(incoming.headers);
+  if (units === undefined) onBody(incoming);
   let isClosing = false;
   incoming.once("end", () => response.addTrailers(fieldsOf(incoming.rawTrailers)));
   // If the instance's response is aborted, abort the client's too. The headers are already sent, so there is no other way to

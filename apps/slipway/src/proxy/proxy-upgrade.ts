@@ -9,7 +9,7 @@ import { causeOf, SILENCE_MS_MAX, whenConnected, type Outcome } from "./proxy-re
 import { BYTES, relay, type CloseStream } from "./relay.ts";
 import type { Target } from "./snapshot.ts";
 import type { Passage } from "./under-way.ts";
-import { closingFrame, Frames, GOING_AWAY, RESTART } from "./websocket-frames.ts";
+import { closingFrame, Frames, GOING_AWAY, NORMAL, RESTART } from "./websocket-frames.ts";
 
 /** How long the peer may keep a connection open after the last byte was sent to it, in milliseconds. */
 const KEEP_MS_MAX = 1_000;
@@ -28,6 +28,8 @@ export interface Upgrade {
   readonly onStatus: (status: number) => void;
   /** Called when both sides have switched to the new protocol. */
   readonly onStream: (close: CloseStream) => void;
+  /** Called if the instance ends a WebSocket first, and not with a normal close frame. */
+  readonly onDropped: () => void;
 }
 
 /**
@@ -64,7 +66,8 @@ export function proxyUpgrade(upgrade: Upgrade, { address }: Target): Promise<Out
       instance.unshift(instanceHead);
       client.unshift(head);
       instance.on("error", () => undefined); // "close" follows.
-      onStream(join(client, instance, answer.headers.upgrade?.toLowerCase() === "websocket"));
+      const isWebSocket = answer.headers.upgrade?.toLowerCase() === "websocket";
+      onStream(join(client, instance, isWebSocket, upgrade.onDropped));
       resolve({ kind: "over" });
     });
     outgoing.once("response", (answer) => {
@@ -93,9 +96,16 @@ export function proxyUpgrade(upgrade: Upgrade, { address }: Target): Promise<Out
  * Relays data in both directions. When the edge proxy closes a WebSocket, each side receives a close frame as if from the
  * other side.
  */
-function join(client: Duplex, instance: Duplex, isWebSocket: boolean): CloseStream {
+function join(client: Duplex, instance: Duplex, isWebSocket: boolean, onDropped: () => void): CloseStream {
+  let hasEnded = !isWebSocket;
+  const onEnd = (isDropped: boolean): void => {
+    if (isDropped && !hasEnded) onDropped();
+    hasEnded = true;
+  };
   const direction = (from: Duplex, to: Duplex, farewell: () => Uint8Array): CloseStream => {
-    const frames = isWebSocket ? new Frames() : undefined;
+    const onCloseFrame = (code = NORMAL): void => onEnd(from === instance && code !== NORMAL);
+    const frames = isWebSocket ? new Frames(onCloseFrame) : undefined;
+    for (const event of ["end", "close"]) from.once(event, () => onEnd(from === instance));
     const stop = relay(from, to, frames ?? BYTES);
     from.once("end", () => to.end()).once("close", () => hangUp(to));
     return async (withinMs) => {
@@ -109,6 +119,7 @@ function join(client: Duplex, instance: Duplex, isWebSocket: boolean): CloseStre
     // Close the direction toward the instance last. After receiving a close frame, the instance would drop the rest of any
     // frame that it is sending.
     const begin = performance.now();
+    onEnd(false);
     await down(withinMs);
     await up(Math.max(0, withinMs - (performance.now() - begin)));
     for (const side of [client, instance]) hangUp(side);

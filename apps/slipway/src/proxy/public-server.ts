@@ -1,13 +1,14 @@
 import { Agent, createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { createServer as createSecureServer } from "node:https";
 import type { BlockList, Server as NetServer } from "node:net";
-import type { Duplex } from "node:stream";
+import type { Duplex, Readable } from "node:stream";
 import { Server as TlsServer } from "node:tls";
 
 import type { DrainOptions, HostTraffic } from "../model/interfaces/edge.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
 import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
 import { BACKLOG, listen, listenNear, stopListening } from "../network/listen.ts";
+import { BodyWatch } from "./body-watch.ts";
 import type { Certificate } from "./certificate.ts";
 import { pageHeaders, renderPage, type EdgePage } from "./edge-page.ts";
 import { pathOf, VISIT_HEADER } from "./forwarded-headers.ts";
@@ -23,6 +24,7 @@ import { answerWithHeaders, proxyHttp2 } from "./proxy-http2.ts";
 import { proxyRequest } from "./proxy-request.ts";
 import { proxyUpgrade, refuseUpgrade } from "./proxy-upgrade.ts";
 import type { CloseStream } from "./relay.ts";
+import { lacksAsset } from "./request-purpose.ts";
 import { Routing, type Call } from "./routing.ts";
 import { SecureHosts } from "./secure-hosts.ts";
 import type { Snapshot } from "./snapshot.ts";
@@ -69,6 +71,7 @@ export class PublicServer implements Front {
   readonly #agent = new Agent({ keepAlive: true, timeout: IDLE_MS_MAX });
   readonly #pool = new Http2Pool();
   readonly #traffic = new Traffic();
+  readonly #bodies = new BodyWatch(this.#traffic);
   readonly #underWay = new UnderWay();
   readonly #routing = new Routing(this.#traffic, this.#underWay);
   readonly #open = new Set<ServerResponse>();
@@ -79,6 +82,7 @@ export class PublicServer implements Front {
   readonly #onProblem: (message: string) => void;
   readonly #links: LinkPorts;
   #trusted: BlockList = trustProxies(FRONT_DEFAULTS.trustedProxies);
+  #trustedHeaders: readonly string[] = FRONT_DEFAULTS.trustedHeaders;
   #secure = new SecureHosts([], () => undefined);
   #wanted = "";
   #ports: Ports = { port: 0, tlsPort: undefined };
@@ -96,6 +100,7 @@ export class PublicServer implements Front {
 
   async listen(settings: FrontSettings, last?: Ports): Promise<Ports> {
     this.#trusted = trustProxies(settings.trustedProxies);
+    this.#trustedHeaders = settings.trustedHeaders;
     this.#routing.heldMsMax = settings.heldMsMax;
     this.#sweeper ??= setInterval(() => this.#sweep(), SWEEP_MS).unref();
     const { host, port, tlsPort } = settings;
@@ -267,7 +272,6 @@ export class PublicServer implements Front {
       };
       const onStream = (close: CloseStream): void => this.#underWay.keepAsStream(passage, response, close);
       const { origin } = call;
-      const onCutOff = (): void => this.#traffic.countIncomplete(call);
       const exchange = {
         request,
         response,
@@ -277,7 +281,10 @@ export class PublicServer implements Front {
         onHead,
         onStatus,
         onStream,
-        onCutOff,
+        declines: (status: number, type: string | undefined) =>
+          call.split?.declines(status, lacksAsset(request, status, type)) === true,
+        onCutOff: () => this.#traffic.countLateFailure(call, "cutOff"),
+        onBody: (source: Readable) => this.#bodies.add(call, source, response),
       };
       return target.address.protocol === "h2c"
         ? proxyHttp2(exchange, target, this.#pool, call.arrivedAt)
@@ -301,8 +308,9 @@ export class PublicServer implements Front {
     const page = await this.#routing.send(call, ({ target, additions, passage }) => {
       passage.cut = () => client.destroy();
       const onStream = (close: CloseStream): void => this.#underWay.keepAsStream(passage, client, close);
+      const onDropped = (): void => this.#traffic.countLateFailure(call, "droppedSocket");
       return proxyUpgrade(
-        { request, client, head, origin: call.origin, additions, passage, onStatus, onStream },
+        { request, client, head, origin: call.origin, additions, passage, onStatus, onStream, onDropped },
         target,
       );
     });
@@ -312,7 +320,7 @@ export class PublicServer implements Front {
   }
 
   #callOf(request: IncomingMessage, isGone: () => boolean): Call {
-    const origin: Origin = originOf(request, this.#trusted);
+    const origin: Origin = originOf(request, this.#trusted, this.#trustedHeaders);
     // The Host header without its port or the trailing dot of a fully qualified name.
     const asked = (request.headers.host ?? "").replace(/\.?(:\d*)?$/, "").toLowerCase();
     const host = this.#links.hostAt(request.socket.localPort) ?? asked;
@@ -330,6 +338,8 @@ export class PublicServer implements Front {
       status: 0,
       canary: undefined,
       inFlightAt: undefined,
+      client: undefined,
+      isExcluded: false,
       split: undefined,
     };
   }
@@ -353,6 +363,7 @@ export class PublicServer implements Front {
   #sweep(): void {
     this.#priorKnowledge.dropOlderThan(HEADERS_MS_MAX);
     this.#pool.sweep();
+    this.#bodies.sweep(performance.now());
     this.#findGone();
   }
 

@@ -8,6 +8,7 @@ import { isGrpcCall } from "./grpc.ts";
 import type { Origin } from "./origin.ts";
 import * as pages from "./pages.ts";
 import { hasBody, type Outcome } from "./proxy-request.ts";
+import { purposeOf } from "./request-purpose.ts";
 import type { DeploymentTargets, Snapshot, Target } from "./snapshot.ts";
 import { cookieFor, TargetChoice, type ClientIdentity } from "./target-choice.ts";
 import type { Measured, Traffic } from "./traffic.ts";
@@ -102,7 +103,7 @@ export class Routing {
     this.#pass = pass;
     this.#asked.clear();
     this.#choice.keep(deployments.flatMap(([, { targets }]) => targets));
-    this.#traffic.keep(new Set(this.#hosts.keys()));
+    this.#traffic.keep(this.#hosts);
     this.#underWay.take(this.#hosts, this.#deployments);
     for (const [deployment, targets] of deployments) this.#underWay.abandon(deployment, targets);
     for (const look of this.#waiting) look();
@@ -162,6 +163,7 @@ export class Routing {
       const passage = this.#underWay.begin(host, deployment, target.address, isRetryable);
       const outcome = await this.#tracked(call, { target, additions, passage, leave }, attempt);
       if (outcome.kind === "over") return undefined;
+      if (outcome.kind === "declined") continue;
       const isCanary = call.split?.failed(deployment) === true;
       if (!outcome.isSent) continue;
       sent += 1;
@@ -188,7 +190,7 @@ export class Routing {
     try {
       const outcome = await attempt(parts);
       hasFailed = outcome.kind === "failed" || call.status >= SERVER_ERROR;
-      if (outcome.kind === "over") this.#choice.answered(target);
+      if (outcome.kind !== "failed") this.#choice.answered(target);
       else if (!outcome.isSent) this.#choice.failed(target);
       return outcome;
     } finally {
@@ -227,7 +229,11 @@ export class Routing {
     if (deployment === "") return { kind: "page", page: this.#nothingAt(call) };
     const { targets = [], states, isBroken } = this.#deployments.get(deployment) ?? {};
     if (canary !== undefined && !isOurs) {
-      call.split ??= new CanarySplit(call, client, this.#choice, this.#traffic);
+      call.split ??= new CanarySplit(call, client, purposeOf(call.request), {
+        choice: this.#choice,
+        traffic: this.#traffic,
+        random: Math.random,
+      });
       const live = { deployment, targets: this.#openTargets(deployment, arrived) };
       const canaryTargets = this.#openTargets(canary.deployment, arrived);
       const { unchecked = [] } = this.#deployments.get(canary.deployment) ?? {};
@@ -239,7 +245,7 @@ export class Routing {
           version.deployment,
           this.#deployments.get(version.deployment)?.states,
         );
-        return { kind: "deployment", ...version, isAsleep: false, isPerRequest, page };
+        return { kind: "deployment", isAsleep: false, isPerRequest, page, ...version };
       }
     } else call.split = undefined;
     if (isBroken === true) return { kind: "page", page: pages.broken(host) };
@@ -308,9 +314,11 @@ function additionsOf(
   };
   const instanceCookie = isPerRequest ? undefined : cookieFor(target, targets.length, client, isSecure);
   const versionCookie = split?.cookie(isSecure);
-  // Header names are case-insensitive, so the two keys produce two Set-Cookie headers.
+  const pageCookie = split?.pageCookie(isSecure);
+  // Header names are case-insensitive, so each key produces its own Set-Cookie header.
   if (instanceCookie !== undefined) additions["Set-Cookie"] = instanceCookie;
   if (versionCookie !== undefined) additions["set-cookie"] = versionCookie;
+  if (pageCookie !== undefined) additions["Set-cookie"] = pageCookie;
   return additions;
 }
 

@@ -45,8 +45,7 @@ export class TargetChoice {
     const usable = this.usable(targets, silent);
     if (usable.length < 2) return usable[0];
     if (isPerRequest) return this.loads.leastBusy(usable, performance.now());
-    const id = COOKIE.exec(client.cookie ?? "")?.[1];
-    const known = usable.find((target) => target.id === id);
+    const known = instanceIn(usable, client);
     if (known !== undefined) return known;
     const rank = (target: Target): string => hash("sha1", `${client.address} ${target.id}`);
     return usable.reduce((best, target) => (rank(target) > rank(best) ? target : best));
@@ -75,6 +74,12 @@ export class TargetChoice {
     const keys = new Set(targets.map(addressKey));
     for (const key of this.#failed.keys()) if (!keys.has(key)) this.#failed.delete(key);
   }
+}
+
+/** Returns the instance that the client's cookie names. */
+export function instanceIn(targets: readonly Target[], { cookie }: ClientIdentity): Target | undefined {
+  const id = COOKIE.exec(cookie ?? "")?.[1];
+  return targets.find((target) => target.id === id);
 }
 
 /**

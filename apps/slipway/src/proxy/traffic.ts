@@ -1,17 +1,20 @@
-import type { HostTraffic } from "../model/interfaces/edge.ts";
+import { deploymentOfStep } from "../model/canary.ts";
+import type { EdgeRoute, HostTraffic } from "../model/interfaces/edge.ts";
 import {
+  addFailingClients,
   countRequest,
   emptyCounts,
   SAMPLE_MS,
   type SampleVersion,
   type TrafficSample,
 } from "../model/traffic-counts.ts";
+import { ClientWeights } from "./client-weights.ts";
 
 /** The most samples that wait for Slipway, about 60 MB. Above this limit, the oldest samples are dropped. */
 const WAITING_MAX = 50_000;
 const TAKEN_MAX = 1_000;
-/** The status with which a fallback to the live version is counted against the canary. */
-const UNAVAILABLE = 503;
+/** Slipway counts as absent if it has not taken a sample for this many milliseconds. An ordinary restart is shorter. */
+export const ABSENT_MS = 120_000;
 /**
  * Replaces the status if the client disconnects while it waits for the response. This is not an HTTP status, so that no
  * response of an application can be mistaken for a disconnect.
@@ -19,7 +22,14 @@ const UNAVAILABLE = 503;
 export const CLIENT_CLOSED = -1;
 /** The status with which a disconnect is counted. */
 const CLIENT_CLOSED_STATUS = 499;
-const SERVER_ERROR = 500;
+const [SWITCHING_PROTOCOLS, CLIENT_ERROR, SERVER_ERROR] = [101, 400, 500];
+
+/** The counts that each failure after the response headers increments. */
+const LATE_FAILURES = {
+  cutOff: ["serverErrors", "cutOff"],
+  incomplete: ["incomplete"],
+  droppedSocket: ["incomplete", "droppedSockets"],
+} as const;
 
 /** The state of a request that has not been counted yet. */
 export interface Measured {
@@ -27,8 +37,8 @@ export interface Measured {
   environment: string | undefined;
   /** The ID of the environment that the request has been counted for. */
   countedFor?: string | undefined;
-  /** The arrival time, from `performance.now()`. */
-  readonly arrivedAt: number;
+  /** The time from which the latency is measured, from `performance.now()`. */
+  arrivedAt: number;
   /** The time at which the response headers were sent, from `performance.now()`. 0 until then. */
   headersAt: number;
   /** The HTTP status that the request was counted with. 0 until then. */
@@ -37,6 +47,11 @@ export interface Measured {
   canary: SampleVersion | undefined;
   /** The version at which the request is counted as in flight. */
   inFlightAt: SampleVersion | undefined;
+  /** The position in the request's canary cookie. Undefined if the request was assigned to its version at random. */
+  client: number | undefined;
+  /** True if the request was counted, but is left out of the canary comparison. */
+  isExcluded: boolean;
+  hasFailedLate?: true;
 }
 
 /** Tracks the last request of each host name, and counts responses by environment until Slipway takes the counts. */
@@ -46,6 +61,8 @@ export class Traffic {
   readonly #current = new Map<string, TrafficSample>();
   /** Oldest first. */
   readonly #waiting: TrafficSample[] = [];
+  /** By canary step. */
+  readonly #weights = new Map<string, ClientWeights>();
 
   visited(host: string): void {
     const known = this.#hosts.get(host);
@@ -80,19 +97,30 @@ export class Traffic {
     if (environment === undefined) return;
     this.count(request, status);
     if (canary === undefined) return;
-    const sample = this.#sampleOf(environment, canary, false);
+    const sample = this.#sampleOf(environment, canary, false, request.isExcluded);
     sample.cancelled = (sample.cancelled ?? 0) + 1;
   }
 
-  /** Adds a server error to the canary comparison for a counted request whose response the instance has aborted. */
-  countIncomplete({ countedFor, canary, status }: Measured): void {
-    if (countedFor === undefined || canary === undefined || status >= SERVER_ERROR) return;
-    this.#sampleOf(countedFor, canary, true).serverErrors += 1;
+  /** Adds a failure to the canary comparison for a request whose response has started. Only the first call has an effect. */
+  countLateFailure(request: Measured, failure: keyof typeof LATE_FAILURES): void {
+    const { countedFor, canary, status, client } = request;
+    if (countedFor === undefined || canary === undefined || request.hasFailedLate === true) return;
+    request.hasFailedLate = true;
+    if (status >= SERVER_ERROR) return;
+    const weights = this.#weightsOf(canary);
+    const sample = this.#sampleOf(countedFor, canary, true, !weights.fail(client, !request.isExcluded));
+    for (const name of LATE_FAILURES[failure]) sample[name] = (sample[name] ?? 0) + 1;
+    addClientFailure(sample, weights, client);
   }
 
-  /** Counts a failure of the canary for a request that is sent to the live version instead. `count` must still be called. */
-  countFallback(request: Measured): void {
-    this.#add(request, UNAVAILABLE, true);
+  /** Counts a request whose response body has stalled as in flight again (1), or ends that state (-1). */
+  countStall({ countedFor, canary }: Measured, change: 1 | -1): void {
+    if (countedFor !== undefined && canary !== undefined) this.#addInFlight(countedFor, canary, change);
+  }
+
+  /** Counts a failure of the canary for a request that the live version serves instead. `count` must still be called. */
+  countFallback(request: Measured, canary: SampleVersion, status: number): void {
+    this.#add({ ...request, canary }, status, true);
   }
 
   /** Counts a request as in flight at its version, until its next attempt or `count`. Has no effect without a canary. */
@@ -109,24 +137,50 @@ export class Traffic {
   }
 
   #addInFlight(environment: string, version: SampleVersion, change: number): void {
-    const sample = this.#sampleOf(environment, version, false);
+    const sample = this.#sampleOf(environment, version, false, false);
     sample.inFlight = (sample.inFlight ?? 0) + change;
   }
 
-  #add(
-    { environment, canary, arrivedAt, headersAt }: Measured,
-    status: number,
-    isFallback: boolean,
-  ): TrafficSample | undefined {
+  #add(request: Measured, status: number, isFallback: boolean): TrafficSample | undefined {
+    const { environment, canary, client, arrivedAt, headersAt } = request;
     if (environment === undefined) return undefined;
-    const sample = this.#sampleOf(environment, canary, isFallback);
-    countRequest(sample, status, (headersAt || performance.now()) - arrivedAt);
+    const ms = (headersAt || performance.now()) - arrivedAt;
+    if (canary === undefined) {
+      const sample = this.#sampleOf(environment, undefined, false, false);
+      countRequest(sample, status, ms);
+      return sample;
+    }
+    const weights = this.#weightsOf(canary);
+    const hasFailed = status >= CLIENT_ERROR;
+    request.isExcluded = !weights.admit(
+      client,
+      canary.deployment === deploymentOfStep(canary.step),
+      hasFailed,
+    );
+    const sample = this.#sampleOf(environment, canary, isFallback, request.isExcluded);
+    countRequest(sample, status, ms);
+    if (status === SWITCHING_PROTOCOLS) sample.sockets = (sample.sockets ?? 0) + 1;
+    if (hasFailed) {
+      weights.fail(client, !request.isExcluded);
+      addClientFailure(sample, weights, client);
+    }
     return sample;
   }
 
-  #sampleOf(environment: string, canary: SampleVersion | undefined, isFallback: boolean): TrafficSample {
+  #weightsOf({ step }: SampleVersion): ClientWeights {
+    let weights = this.#weights.get(step);
+    if (weights === undefined) this.#weights.set(step, (weights = new ClientWeights()));
+    return weights;
+  }
+
+  #sampleOf(
+    environment: string,
+    canary: SampleVersion | undefined,
+    isFallback: boolean,
+    isExcluded: boolean,
+  ): TrafficSample {
     const at = Math.floor(Date.now() / SAMPLE_MS) * SAMPLE_MS;
-    const key = keyOf(environment, canary, isFallback);
+    const key = keyOf(environment, canary, isFallback, isExcluded);
     let sample = this.#current.get(key);
     if (sample?.at !== at) {
       if (this.#waiting.length >= WAITING_MAX) this.takeSamples();
@@ -136,6 +190,7 @@ export class Traffic {
         ...emptyCounts(),
         ...(canary && { canary }),
         ...(isFallback && { isFallback }),
+        ...(isExcluded && { isExcluded }),
       };
       this.#current.set(key, sample);
       this.#waiting.push(sample);
@@ -147,14 +202,22 @@ export class Traffic {
   takeSamples(): readonly TrafficSample[] {
     const taken = this.#waiting.splice(0, TAKEN_MAX);
     for (const sample of taken) {
-      const key = keyOf(sample.environment, sample.canary, sample.isFallback === true);
+      const { environment, canary, isFallback = false, isExcluded = false } = sample;
+      const key = keyOf(environment, canary, isFallback, isExcluded);
       if (this.#current.get(key) === sample) this.#current.delete(key);
     }
     return taken;
   }
 
-  /** Forgets host names that no longer have a route. */
-  keep(hosts: ReadonlySet<string>): void {
+  /** Returns true if Slipway has stopped taking samples, and therefore cannot roll back a canary. */
+  isUnattended(): boolean {
+    return Date.now() - (this.#waiting[0]?.at ?? Infinity) > SAMPLE_MS + ABSENT_MS;
+  }
+
+  /** Forgets the host names and the canary steps that no longer have a route. */
+  keep(hosts: ReadonlyMap<string, EdgeRoute>): void {
+    const steps = new Set(Array.from(hosts.values(), ({ canary }) => canary?.step));
+    for (const step of this.#weights.keys()) if (!steps.has(step)) this.#weights.delete(step);
     for (const host of this.#hosts.keys()) if (!hosts.has(host)) this.#hosts.delete(host);
   }
 
@@ -167,7 +230,18 @@ export class Traffic {
   }
 }
 
-function keyOf(environment: string, canary: SampleVersion | undefined, isFallback: boolean): string {
+function addClientFailure(sample: TrafficSample, weights: ClientWeights, client: number | undefined): void {
+  if (client === undefined) return;
+  sample.cookieFailures = (sample.cookieFailures ?? 0) + 1;
+  if (weights.hasStartedFailing(client)) addFailingClients(sample, 1n << BigInt(client));
+}
+
+function keyOf(
+  environment: string,
+  canary: SampleVersion | undefined,
+  isFallback: boolean,
+  isExcluded: boolean,
+): string {
   if (canary === undefined) return environment;
-  return `${environment} ${canary.deployment} ${canary.region} ${isFallback} ${canary.step}`;
+  return `${environment} ${canary.deployment} ${canary.region} ${isFallback} ${isExcluded} ${canary.step}`;
 }

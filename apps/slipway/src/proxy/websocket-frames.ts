@@ -12,12 +12,14 @@ const MASK_BYTES = 4;
 const LENGTH_BYTES: Readonly<Record<number, number>> = { 126: 2, 127: 8 };
 const BYTE_VALUES = 256;
 
+/** Close code "Normal Closure". */
+export const NORMAL = 1000;
 /** Close code "Service Restart": the client may reconnect. */
 export const RESTART = 1012;
 /** Close code "Going Away", which a browser sends when it leaves the page. */
 export const GOING_AWAY = 1001;
 
-/** Tracks frame boundaries in one direction of a WebSocket. Parses only the frame headers. */
+/** Tracks frame boundaries in one direction of a WebSocket. Parses only the frame headers and the close code. */
 export class Frames implements Units {
   /** Whether a close frame has started. No frame may follow it. */
   hasClosed = false;
@@ -26,6 +28,14 @@ export class Frames implements Units {
   #maskBytes = 0;
   /** The remaining bytes of mask and payload. Valid once the length has been fully read. */
   #left = 0;
+  /** The first bytes after the header of a close frame. */
+  readonly #codeBytes: number[] = [];
+  readonly #onClose: ((code: number | undefined) => void) | undefined;
+
+  /** `onClose` is called at the end of a close frame. The code is valid only for an unmasked frame, as a server sends it. */
+  constructor(onClose?: (code: number | undefined) => void) {
+    this.#onClose = onClose;
+  }
 
   get isBetween(): boolean {
     return this.#next === "opcode";
@@ -41,7 +51,14 @@ export class Frames implements Units {
     const taken = Math.min(this.#left, data.length - at);
     this.#left -= taken;
     if (this.#left === 0) this.#next = "opcode";
+    if (this.hasClosed) this.#readClose(data.subarray(at, at + taken));
     return at + taken;
+  }
+
+  #readClose(payload: Uint8Array): void {
+    this.#codeBytes.push(...payload.subarray(0, 2 - this.#codeBytes.length));
+    const [high = 0, low] = this.#codeBytes;
+    if (this.#left === 0) this.#onClose?.(low === undefined ? undefined : high * BYTE_VALUES + low);
   }
 
   #readHead(byte: number): void {

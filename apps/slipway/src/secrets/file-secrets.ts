@@ -1,12 +1,11 @@
 import { createCipheriv, createDecipheriv, createHmac, randomBytes } from "node:crypto";
-import { closeSync, fsyncSync, openSync, readFileSync, writeSync } from "node:fs";
 
 import { TerminalError } from "@holdfast/sdk";
 
 import type { Secrets } from "../model/interfaces/secrets.ts";
+import { openKeyFile, type InstallationKey } from "./key-file.ts";
 
 const CIPHER = "aes-256-gcm";
-const KEY_BYTES = 32;
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 /** The version prefix of every sealed string, to allow for future formats. */
@@ -18,23 +17,23 @@ const FORM = "v1";
  */
 export class FileSecrets implements Secrets {
   readonly #key: Uint8Array;
+  readonly #salt: string;
 
-  private constructor(key: Uint8Array) {
+  private constructor({ key, salt }: InstallationKey) {
     this.#key = key;
+    this.#salt = salt;
   }
 
-  /** Reads the key, or creates one if there is none. */
-  static open(path: string): FileSecrets {
-    const key = readKey(path) ?? createKey(path);
-    if (key.length === KEY_BYTES) return new FileSecrets(key);
-    throw new Error(
-      `${path} is not a valid key: it has ${key.length} bytes instead of ${KEY_BYTES}. Restore it from a backup.`,
-    );
+  /** See `openKeyFile`. */
+  static open(path: string, externalKey?: Uint8Array): FileSecrets {
+    return new FileSecrets(openKeyFile(path, externalKey));
   }
 
-  /** Derives a secret for another purpose. It is stable for the lifetime of the key, and does not reveal the key. */
+  /** Derives a secret for another purpose. It is stable for the lifetime of the data directory, and does not reveal the key. */
   derive(purpose: string): string {
-    return createHmac("sha256", this.#key).update(purpose).digest("base64url");
+    return createHmac("sha256", this.#key)
+      .update(purpose + this.#salt)
+      .digest("base64url");
   }
 
   seal(text: string, context: string): string {
@@ -65,26 +64,4 @@ export class FileSecrets implements Secrets {
       );
     }
   }
-}
-
-function readKey(path: string): Uint8Array | undefined {
-  try {
-    return readFileSync(path);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw error;
-  }
-}
-
-/** Creates a key and syncs it to disk before anything is sealed with it. */
-function createKey(path: string): Uint8Array {
-  const key = randomBytes(KEY_BYTES);
-  const file = openSync(path, "wx", 0o600);
-  try {
-    writeSync(file, key);
-    fsyncSync(file);
-  } finally {
-    closeSync(file);
-  }
-  return key;
 }

@@ -3,12 +3,13 @@
 import assert from "node:assert/strict";
 
 import { TrafficHistory } from "../database/traffic-history.ts";
+import type { AppSettings } from "../model/app-settings.ts";
 import type { EdgeCanary } from "../model/interfaces/edge.ts";
 import { countRequest, emptyCounts, type TrafficSample } from "../model/traffic-counts.ts";
 import { Canaries } from "../operations/canaries.ts";
 import type { CanaryView } from "../operations/canary-view.ts";
 import { Traffic } from "../operations/traffic.ts";
-import type { World } from "./world.ts";
+import { World } from "./world.ts";
 
 const HOST = "shop.localhost";
 export const STEPS = [
@@ -101,4 +102,15 @@ export class CanaryWorld {
   #newTraffic(): Traffic {
     return new Traffic(this.world.machine, new TrafficHistory(undefined, assert.fail));
   }
+}
+
+/** Starts a rollout that is at its first step. */
+export async function openRollout(settings: Partial<AppSettings> = {}) {
+  const world = await World.open();
+  world.machine.builder.settings = settings;
+  const own = new CanaryWorld(world);
+  const live = await own.deployFirst();
+  const next = await world.deploy();
+  const [fra] = world.machine.regions;
+  return { world, own, live, next, fra, [Symbol.asyncDispose]: () => world[Symbol.asyncDispose]() };
 }

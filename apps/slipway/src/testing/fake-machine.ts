@@ -382,7 +382,7 @@ export async function fakeMachine(
   const secrets = { seal: (text: string) => text, open: (text: string) => text };
   const regions = [new FakeRegion("fra"), new FakeRegion("iad")] as const;
   const edge = new FakeEdge();
-  const baseDomain = "localhost";
+  const hostNames = { baseDomain: "localhost", publicDomains: [] as string[] };
   const onWarning = (message: string): void => {
     throw new Error(message);
   };
@@ -392,8 +392,8 @@ export async function fakeMachine(
     regions,
     edge,
     certificates: new FakeCertificates(),
-    baseDomain,
-    desired: new DesiredState({ database, secrets, regions, edge, baseDomain, onWarning }),
+    ...hostNames,
+    desired: new DesiredState({ database, secrets, regions, edge, ...hostNames, onWarning }),
     clock: {
       now,
       sleep: (ms, signal) =>

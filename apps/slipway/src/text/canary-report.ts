@@ -3,7 +3,7 @@
 import { formatDuration } from "@holdfast/sdk";
 import { shownLine } from "@holdfast/ui/text";
 
-import type { VersionEvidence } from "../model/canary-verdict.ts";
+import { failureRatesText, type VersionEvidence } from "../model/canary-evidence.ts";
 import type { CanaryStepView, CanaryView } from "../operations/canary-view.ts";
 import type { Style } from "./style.ts";
 
@@ -22,19 +22,29 @@ export function canaryProgress(canary: CanaryView | undefined): string | undefin
   if (evidence === undefined) return `canary ${stepText(step)}`;
   const { canary: own, live } = evidence;
   const latency = own.latency && live.latency && `, p50 ${own.latency.p50} ms (live: ${live.latency.p50} ms)`;
-  return `canary ${stepText(step)}: errors ${own.serverErrorPercent}% (live: ${live.serverErrorPercent}%)${latency ?? ""}`;
+  return `canary ${stepText(step)}: ${failureRatesText(own, live)}${latency ?? ""}`;
+}
+
+/** States when the current step ends at the latest, and with which result. Returns undefined if it has no deadline. */
+export function deadlineText({ deadline }: CanaryView, now: number): string | undefined {
+  if (deadline === undefined) return undefined;
+  const left = formatDuration(Math.max(1, Math.ceil((deadline.at - now) / 1_000)) * 1_000, 2);
+  const result = deadline.result === "rollback" ? "the canary is rolled back" : "the rollout continues";
+  return `If nothing changes within ${left}, ${result}.`;
 }
 
 /** Lists the steps of a rollout, each with its comparisons. */
 export function canaryLines(canary: CanaryView | undefined, { dim }: Style): readonly string[] {
-  return (canary?.steps ?? []).flatMap((step) => [
-    `    canary ${stepText(step)}${dim(` (${step.status})`)}`,
+  const steps = (canary?.steps ?? []).flatMap((step) => [
+    `    canary ${stepText(step)}${dim(` (${step.status}${step.isInconclusive ? " without a verdict" : ""})`)}`,
     ...step.evidence.flatMap(({ region, verdict, live, canary: own }) => [
       `      ${region}: ${VERDICTS[verdict]}`,
       `        ${dim("canary")}  ${versionText(own)}`,
       `        ${dim("live  ")}  ${versionText(live)}`,
     ]),
   ]);
+  const before = canary?.beforeRelease;
+  return before === undefined ? steps : [`    before the release command: ${versionText(before)}`, ...steps];
 }
 
 function stepText({ percent, region, measuredMs, durationMs }: CanaryStepView): string {
@@ -43,9 +53,10 @@ function stepText({ percent, region, measuredMs, durationMs }: CanaryStepView): 
   return `${percent}% in ${region}, measured ${measured} of ${formatDuration(durationMs)}`;
 }
 
-function versionText({ requests, serverErrorPercent, clientErrorPercent, latency }: VersionEvidence): string {
+function versionText(version: VersionEvidence): string {
+  const { requests, excluded = 0, latency } = version;
   if (requests === 0) return "no requests";
-  const errors = `${serverErrorPercent}% server errors, ${clientErrorPercent}% client errors`;
   const times = latency === undefined ? "" : `, p50 ${latency.p50} ms, p99 ${latency.p99} ms`;
-  return `${requests} requests, ${errors}${times}`;
+  const exclusion = excluded === 0 ? "" : ` (${excluded} requests not compared)`;
+  return `${requests} requests, ${failureRatesText(version)}${times}${exclusion}`;
 }

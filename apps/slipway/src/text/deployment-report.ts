@@ -1,13 +1,15 @@
 import { shellWord, shownLine } from "@holdfast/ui/text";
 
+import type { EnvironmentPlan } from "../model/environment-plan.ts";
 import type { DeploymentAction } from "../model/gate.ts";
 import { troubleWords } from "../model/instance-trouble.ts";
 import { PRODUCTION } from "../model/production.ts";
 import { workerLabel } from "../model/workers.ts";
 import type { CanaryView } from "../operations/canary-view.ts";
 import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
-import { canaryLines } from "./canary-report.ts";
+import { canaryLines, deadlineText } from "./canary-report.ts";
 import { formatElapsed, formatWhen } from "./elapsed.ts";
+import { planRows } from "./plan-report.ts";
 import { activeSteps } from "./progress-view.ts";
 import { commandText, shownMessage, sourceText, workersText, type CallingWords } from "./report.ts";
 import type { Style } from "./style.ts";
@@ -33,12 +35,13 @@ export interface DeploymentFacts {
   readonly url: string;
   /** The rollout of another deployment that shares the traffic with this one. */
   readonly rollout?: CanaryView | undefined;
+  readonly plan?: EnvironmentPlan | undefined;
 }
 
 /** Describes a deployment: its steps, why it has not finished, and the available actions. */
 export function describeDeployment(
   detail: DeploymentDetail,
-  { words, now, url, rollout }: DeploymentFacts,
+  { words, now, url, rollout, plan }: DeploymentFacts,
   style: Style,
 ): string {
   const { bold, dim } = style;
@@ -48,8 +51,11 @@ export function describeDeployment(
     ["status", statusText(detail, now)],
     ["reason", failure && [failure.message, failure.hint].join(failure.message.includes("\n") ? "\n" : " ")],
     ...(detail.notes ?? []).map((note) => ["note", note] as const),
+    ["files", detail.filesWarning],
     ["canary", failure === undefined ? canary?.summary : undefined],
+    ["deadline", canary?.state === "waiting" ? deadlineText(canary, now) : undefined],
     ["rollout", rollout && `${rollout.deployment}: ${rollout.summary}`],
+    ...planRows(plan).slice(1), // The first row names this deployment.
     ["address", detail.isLive ? url : undefined],
     ["workers", detail.workers === undefined ? undefined : workersText(detail)],
     ["source", sourceText(detail.source)],

@@ -5,9 +5,9 @@
 
 import { shownLine } from "@holdfast/ui/text";
 
-import { openSteps, pendingWorkers } from "../operations/follow.ts";
+import { openSteps, pendingWorkers, startingWorkers } from "../operations/follow.ts";
 import type { DeploymentDetail, StepView } from "../operations/views.ts";
-import { canaryProgress } from "./canary-report.ts";
+import { canaryProgress, deadlineText } from "./canary-report.ts";
 import { formatElapsed } from "./elapsed.ts";
 import { controlSequence } from "./printable.ts";
 import { commandText, shownMessage, type CallingWords } from "./report.ts";
@@ -169,6 +169,8 @@ export class ProgressView {
     const isWaiting = canary?.state === "waiting";
     if (isWaiting && shown.isCanaryWaiting !== true) {
       this.print(`  · ${shownLine(canary.summary)}`);
+      const deadline = deadlineText(canary, this.#options.now());
+      if (deadline !== undefined) this.print(`    ${deadline}`);
       this.print(`    to make it live   ${commandText(words, `canary promote ${id}`)}`);
       this.print(`    to abort it       ${commandText(words, `canary abort ${id}`)}`);
     }
@@ -251,7 +253,7 @@ function nameOf({ name, attempt }: StepView): string {
 }
 
 function workerWait(detail: DeploymentDetail): string | undefined {
-  const [worker] = pendingWorkers(detail);
+  const [worker] = [...pendingWorkers(detail), ...startingWorkers(detail)];
   const reason = worker?.readiness?.reason ?? "still starting";
   return worker && shownLine(`live, waiting for worker "${worker.name}": ${reason}`);
 }

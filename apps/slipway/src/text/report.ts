@@ -5,6 +5,7 @@ import { shownLine } from "@holdfast/ui/text";
 import { describeFailure } from "../model/failure.ts";
 import { shortImage } from "../model/image-name.ts";
 import { PRODUCTION } from "../model/production.ts";
+import { failingWorkers, startingWorkers } from "../operations/follow.ts";
 import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
 import { canaryLines } from "./canary-report.ts";
 import { formatElapsed } from "./elapsed.ts";
@@ -58,14 +59,14 @@ export function endReport(detail: DeploymentDetail, facts: EndFacts, style: Styl
       `${green("●")} ${bold(name)} is live: ${bold(facts.url)}`,
       `    ${dim(`${id}, deployment #${number}${time}`)}`,
       ...(detail.workers === undefined ? [] : [`    ${dim(`workers: ${workersText(detail)}`)}`]),
-      ...overdueWorkerLines(detail, facts.words),
+      ...workerWarnings(detail, facts.words),
       ...earlierLines(detail, facts.words),
     ].join("\n");
   }
   if (status === "ready" || status === "stopped") {
     const why =
       liveAt === undefined
-        ? "its environment was rolled back, promoted or stopped during the deployment"
+        ? "its environment was rolled back, promoted or stopped during the deployment, or a newer canary was aborted"
         : "a newer deployment is live";
     return `${green("✓")} ${bold(id)} was built but is not live: ${why}.\n    to make it live   ${command(`promote ${id}`)}`;
   }
@@ -74,7 +75,7 @@ export function endReport(detail: DeploymentDetail, facts: EndFacts, style: Styl
   if (status !== "failed") return `${red("✗")} ${ending}: ${shownMessage(message)}`;
   return [
     `${red("✗")} ${ending}: ${shownMessage(message)}`,
-    ...(failure?.code === "canary_failed" ? canaryLines(detail.canary, style) : []),
+    ...(detail.canary?.state === "rolled-back" ? canaryLines(detail.canary, style) : []),
     ...logLines(withoutAbove(lines, facts.above), style),
     ...(hint === "" ? [] : [`    ${hint}`]),
     ...(facts.logs === undefined ? [] : [`    ${dim("logs")}    ${facts.logs}`]),
@@ -82,16 +83,18 @@ export function endReport(detail: DeploymentDetail, facts: EndFacts, style: Styl
   ].join("\n");
 }
 
-function overdueWorkerLines({ id, workers = [] }: DeploymentDetail, words: CallingWords): readonly string[] {
-  return workers.flatMap(({ name, readiness: { status, reason = "" } = {} }) =>
-    status === "overdue"
-      ? [
-          `    Warning: The worker "${name}" is not ready: ${shownLine(reason)}.`,
-          "    Slipway does not roll back automatically, and does not keep the previous version of this worker running.",
-          `    view logs   ${commandText(words, `logs ${id} --process ${name}`)}`,
-        ]
-      : [],
-  );
+function workerWarnings(detail: DeploymentDetail, words: CallingWords): readonly string[] {
+  return [
+    ...failingWorkers(detail).flatMap(({ name, reason }) => [
+      `    Warning: The worker "${name}" ${shownLine(reason)}.`,
+      "    Slipway does not roll back automatically, and does not keep the previous version of this worker running.",
+      `    view logs   ${commandText(words, `logs ${detail.id} --process ${name}`)}`,
+    ]),
+    ...startingWorkers(detail).map(
+      ({ name }) =>
+        `    Warning: The worker "${name}" has not started yet. To check it: ${commandText(words, `status ${detail.id}`)}`,
+    ),
+  ];
 }
 
 export function workersText({ workers = [] }: DeploymentDetail): string {

@@ -1,4 +1,4 @@
-import type { RequestView } from "../operations/request-views.ts";
+import type { PlannedRequest } from "../model/environment-plan.ts";
 import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
 import { formatWhen } from "./elapsed.ts";
 
@@ -42,7 +42,7 @@ export function waitingReason(detail: DeploymentDetail, now: number): string | u
 }
 
 /** Describes a request, such as "rollback to shop-1a2b3c4d". */
-export function requestText({ kind, deployment = "" }: RequestView): string {
+export function requestText({ kind, deployment = "" }: PlannedRequest): string {
   return {
     deploy: `deployment ${deployment}`,
     rollback: `rollback to ${deployment}`,

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { TerminalError, type Context, type RetryOptions, type StepContext } from "@holdfast/sdk";
 
 import type { Change, Reader } from "../database/database.ts";
-import { earlierStarts, noteStart, suspendStart } from "../database/requests.ts";
+import { dispatch } from "../database/environment-state.ts";
 import { hasReleased, transition } from "../database/transition.ts";
 import { RUNNING } from "../model/deployment-status.ts";
 import { reasonOf } from "../model/error-reason.ts";
@@ -13,10 +13,12 @@ import type { Address } from "../model/interfaces/region.ts";
 import { missingRegionsOf } from "../model/missing-regions.ts";
 import { clusterTermsOf, ownCommand, parsePlan, termsOf, type Plan } from "../model/plan.ts";
 import { PRODUCTION } from "../model/production.ts";
+import { earlierStarts } from "../model/request-order.ts";
 import { readVariables } from "./desired-state.ts";
 import { warningsAfterStart, warningsBeforeStart } from "./image-warnings.ts";
+import { awaitFiles } from "./leaving-files.ts";
 import { shownStep, type Machine } from "./machine.ts";
-import { isInterruption, requireFirst, standing, whileFirst, type Claim } from "./precedence.ts";
+import { isInterruption, requireFirst, standing, stateOf, whileFirst, type Claim } from "./precedence.ts";
 import { regionNamed, untilAbandonedStopped } from "./regions.ts";
 import { inReleaseTurn, type RunCommand } from "./release-turn.ts";
 import { STORE_RETRY, storeFailure, waitingForStore } from "./store-patience.ts";
@@ -50,7 +52,10 @@ interface Facts {
  */
 export async function bringUp(ctx: Context, machine: Machine, claim: Claim): Promise<void> {
   const { deployment } = claim.request;
-  const facts = await ctx.run(`look at ${deployment}`, () => factsOf(machine, claim));
+  const facts = await ctx.run(`look at ${deployment}`, async ({ signal }) => {
+    await awaitFiles(machine, claim, signal); // The release command needs the files too.
+    return factsOf(machine, claim);
+  });
   const { plan } = facts;
   if (facts.isFirstTime && plan.release !== undefined) await releaseInTurn(ctx, machine, claim, facts);
   const describe = (): string => plan.regions.join(", ");
@@ -77,7 +82,8 @@ function releaseInTurn(ctx: Context, machine: Machine, claim: Claim, facts: Fact
   );
 }
 
-async function factsOf({ database, baseDomain, instancesMax }: Machine, { request }: Claim): Promise<Facts> {
+async function factsOf({ database, baseDomain, instancesMax }: Machine, claim: Claim): Promise<Facts> {
+  const { request } = claim;
   const { deployment } = request;
   const row = await database.read
     .selectFrom("deployment")
@@ -90,7 +96,8 @@ async function factsOf({ database, baseDomain, instancesMax }: Machine, { reques
   const isFirstTime = row.liveAt === null && !(await hasReleased(database.read, deployment));
   // `start` checks capacity too. Check it now as well, because a release command's changes cannot be undone.
   if (isFirstTime && plan.release !== undefined) {
-    const yielding = (await earlierStarts(database.read, request.id)).map((each) => each.deployment);
+    const earlier = earlierStarts(await stateOf(claim, database.read), request.id);
+    const yielding = earlier.flatMap(({ deploymentId }) => deploymentId ?? []);
     const lack = await lackOfRoom(database.read, deployment, instancesMax, yielding);
     if (lack !== undefined) throw lack;
   }
@@ -253,15 +260,15 @@ async function start(machine: Machine, claim: Claim, { attempt, signal }: StepCo
 async function claimRoom(
   change: Change,
   { clock, instancesMax }: Machine,
-  { request }: Claim,
+  { environment, request }: Claim,
 ): Promise<void> {
   const { id, deployment } = request;
   const now = clock.now();
   const isFull = (await lackOfRoom(change, deployment, instancesMax)) !== undefined;
-  if (isFull) for (const earlier of await earlierStarts(change, id)) await suspendStart(change, earlier, now);
+  if (isFull) await dispatch(change, environment, "freeCapacity", request, now);
   const lack = isFull ? await lackOfRoom(change, deployment, instancesMax) : undefined;
   if (lack !== undefined) throw lack;
-  await noteStart(change, id, now, isFull);
+  await dispatch(change, environment, "claim", { id, isImmediate: isFull }, now);
 }
 
 async function lackOfRoom(
@@ -349,7 +356,9 @@ function visit(
       deployment,
       name: "visit",
       retry: VISIT_RETRY,
-      describe: (status) => `http://${host} returned ${status}`,
+      // With a public domain, `host` is an internal name that users cannot open.
+      describe: (status) =>
+        `${machine.publicDomains.length === 0 ? `http://${host}` : "GET /"} returned ${status}`,
       // Report `warningsBeforeStart` here for a rollback. A new deployment reports them in its "pull" step, which a rollback
       // does not have.
       warn: async () => [

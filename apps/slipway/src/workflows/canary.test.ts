@@ -3,23 +3,12 @@ import { describe, it } from "node:test";
 
 import { readCanary } from "../database/canaries.ts";
 import { copyRows } from "../database/copy-rows.ts";
-import { findRequest } from "../database/requests.ts";
-import { CanaryWorld } from "../testing/canary-world.ts";
+import { transition } from "../database/transition.ts";
+import { CanaryWorld, openRollout } from "../testing/canary-world.ts";
 import { World } from "../testing/world.ts";
 
 const ADA = { actor: "ada" };
 const BAD = { errors: { fra: 50 } };
-
-/** Starts a rollout that is at its first step. */
-async function open(settings = {}) {
-  const world = await World.open();
-  world.machine.builder.settings = settings;
-  const own = new CanaryWorld(world);
-  const live = await own.deployFirst();
-  const next = await world.deploy();
-  const [fra] = world.machine.regions;
-  return { world, own, live, next, fra, [Symbol.asyncDispose]: () => world[Symbol.asyncDispose]() };
-}
 
 describe("a canary rollout", () => {
   it("goes through its steps region by region, and starts workers only when it is live", async () => {
@@ -51,7 +40,7 @@ describe("a canary rollout", () => {
   });
 
   it("rolls back immediately, keeps the evidence, and stops the canary only after it has drained", async () => {
-    await using test = await open();
+    await using test = await openRollout();
     const { world, own, live, next, fra } = test;
     const request = Promise.withResolvers<void>();
     world.machine.edge.requests.set(next, request.promise);
@@ -71,7 +60,7 @@ describe("a canary rollout", () => {
   });
 
   it("keeps comparing a region that has completed its steps", async () => {
-    await using test = await open({ regions: ["fra", "iad"] });
+    await using test = await openRollout({ regions: ["fra", "iad"] });
     await test.own.serve(6);
     assert.deepEqual(test.own.split?.percent, { fra: 50, iad: 5 });
     await test.own.serve(1, BAD);
@@ -79,7 +68,7 @@ describe("a canary rollout", () => {
   });
 
   it("rolls back for a completed region while the current region has no traffic", async () => {
-    await using test = await open({ regions: ["fra", "iad"] });
+    await using test = await openRollout({ regions: ["fra", "iad"] });
     const { world, own, next } = test;
     await own.serve(6);
     for (let round = 0; round < 3; round++) {
@@ -92,7 +81,7 @@ describe("a canary rollout", () => {
   });
 
   it("detects a failure that begins late in a long pause", async () => {
-    await using test = await open();
+    await using test = await openRollout();
     const { own, next } = test;
     await own.canaries.act("pause", next, ADA);
     await own.serve(3, { requests: 20_000 });
@@ -107,7 +96,7 @@ describe("a canary rollout", () => {
     ["succeed", 0, "running"],
   ]) {
     it(`waits for requests that hang at the canary and later ${outcome}`, async () => {
-      await using test = await open();
+      await using test = await openRollout();
       const { world, own, next } = test;
       const report = async (inFlight, load?) => {
         const [live, canary] = own.samples(load);
@@ -128,7 +117,7 @@ describe("a canary rollout", () => {
   }
 
   it("counts a late sample for its own step, where it can still cause a rollback", async () => {
-    await using test = await open();
+    await using test = await openRollout();
     const { own, next } = test;
     const [late, bad] = [own.samples(), own.samples({ errors: { fra: 300 } })];
     await own.serve(3);
@@ -141,9 +130,9 @@ describe("a canary rollout", () => {
   });
 
   it("waits and says why if there is not enough data, and continues when there is", async () => {
-    await using test = await open();
+    await using test = await openRollout();
     const { world, own, next } = test;
-    await world.advance("1h");
+    await world.advance("50m");
     assert.equal((await own.view(next)).state, "waiting");
     assert.match((await own.view(next)).summary, /No requests have been measured/);
     await own.serve(5, { requests: 2 });
@@ -154,7 +143,7 @@ describe("a canary rollout", () => {
   });
 
   it("names the region without traffic if all requests go to another region", async () => {
-    await using test = await open({ regions: ["fra", "iad"] });
+    await using test = await openRollout({ regions: ["fra", "iad"] });
     const { world, own, next } = test;
     const [live] = own.samples();
     await own.report([{ ...live, canary: { ...live.canary, region: "iad" } }]);
@@ -163,7 +152,7 @@ describe("a canary rollout", () => {
   });
 
   it("does not count time in which the canary received no requests, or in which Slipway was down", async () => {
-    await using test = await open();
+    await using test = await openRollout();
     const { world, own, next, live } = test;
     await own.serve(2);
     for (let round = 0; round < 5; round++) {
@@ -242,7 +231,7 @@ describe("a canary with unhealthy instances", () => {
   }
 
   it("passes no step and cannot be promoted until it has recovered", async () => {
-    await using test = await open();
+    await using test = await openRollout();
     const { world, own, next } = test;
     report(test, { status: "restarting" });
     await own.serve(4);
@@ -257,7 +246,7 @@ describe("a canary with unhealthy instances", () => {
   });
 
   it("is rolled back without traffic if it cannot start, even while paused", async () => {
-    await using test = await open();
+    await using test = await openRollout();
     const { world, own, next, live } = test;
     report(test, { status: "restarting", trouble: { kind: "start", reason: "exit code 1" } });
     await own.canaries.act("pause", next, ADA);
@@ -268,7 +257,7 @@ describe("a canary with unhealthy instances", () => {
   });
 
   it("does not go live if it fails after its last step", async () => {
-    await using test = await open();
+    await using test = await openRollout();
     const { world, own, next, live, fra } = test;
     const { database } = world.machine;
     const change = database.change.bind(database);
@@ -286,7 +275,7 @@ describe("a canary with unhealthy instances", () => {
 
   for (const isPromoted of [false, true])
     it(`does not go live after ${isPromoted ? "a promotion" : "its last step"} if it runs but fails requests`, async () => {
-      await using test = await open();
+      await using test = await openRollout();
       const { world, own, next, live } = test;
       world.machine.edge.brokenDeployments.add(next);
       if (isPromoted) void own.canaries.act("promote", next, ADA).catch(() => {});
@@ -306,7 +295,7 @@ describe("a canary with unhealthy instances", () => {
       ["all but one", "ready"],
     ])
       it(`is ${status} after a promotion if it fails requests only in ${region}, with "ready": "${ready}"`, async () => {
-        await using test = await open({ regions: ["fra", "iad"], ready });
+        await using test = await openRollout({ regions: ["fra", "iad"], ready });
         const { world, own, next } = test;
         world.machine.edge.brokenDeployments.add(`${next} ${region}`);
         const promotion = own.canaries.act("promote", next, ADA).catch((error) => error);
@@ -321,7 +310,7 @@ describe("a canary with unhealthy instances", () => {
     ["why its region is unreachable", "no edge replica responds", "no edge replica responds"],
   ])
     it(`reports ${name}`, async () => {
-      await using test = await open();
+      await using test = await openRollout();
       const { world, own, next, fra } = test;
       world.machine.edge.visit = () => Promise.reject(new Error("connection refused"));
       fra.edge = { status: () => ({ problem }), publish: () => undefined };
@@ -331,7 +320,7 @@ describe("a canary with unhealthy instances", () => {
     });
 
   it("goes live if its last request succeeds on a retry", async () => {
-    await using test = await open();
+    await using test = await openRollout();
     const { world, own, next, live } = test;
     world.machine.edge.brokenDeployments.add(next);
     const promotion = own.canaries.act("promote", next, ADA);
@@ -343,7 +332,7 @@ describe("a canary with unhealthy instances", () => {
   });
 
   it("goes live ten seconds after a single restart between its last step and the switch", async () => {
-    await using test = await open();
+    await using test = await openRollout();
     const { world, own, next, live } = test;
     const { database, clock } = world.machine;
     const change = database.change.bind(database);
@@ -362,9 +351,74 @@ describe("a canary with unhealthy instances", () => {
   });
 });
 
+describe("a canary for a live version that is down", () => {
+  const DOWN = { status: "restarting", trouble: { kind: "start", reason: "exit code 1" } };
+  function report(fra, deployment, state) {
+    const list = Object.getPrototypeOf(fra).list.bind(fra);
+    fra.list = () => list().map((each) => (each.deployment === deployment ? { ...each, ...state } : each));
+  }
+
+  it("is skipped, unless the live version is only restarting", async () => {
+    await using test = await openRollout();
+    const { world, own, next, live, fra } = test;
+    await own.canaries.act("abort", next, ADA);
+    report(fra, live, { status: "restarting" });
+    const tested = await world.deploy();
+    assert.equal(own.split?.deployment, tested);
+    await own.canaries.act("abort", tested, ADA);
+    report(fra, live, DOWN);
+    const fix = await world.deploy();
+    assert.deepEqual([own.live, (await own.view(fix)).state], [fix, "skipped"]);
+  });
+
+  for (const moment of ["before", "during"])
+    it(`goes live if a restart of the stopped live version fails ${moment} the rollout`, async () => {
+      await using test = await openRollout();
+      const { world, own, next, live, fra } = test;
+      const { database, desired } = world.machine;
+      await own.canaries.act("abort", next, ADA);
+      await database.change((change) =>
+        transition(change, { deployment: live, from: ["ready"], to: "stopped", at: 0 }),
+      );
+      await desired.apply();
+      const restart = async () => {
+        await world.environments.wakeForRequest(live);
+        await world.advance("1s");
+      };
+      if (moment === "before") {
+        fra.broken.set(live, "no database");
+        await restart();
+        fra.broken.clear();
+      }
+      fra.slow.add(live);
+      await restart();
+      const fix = await world.deploy();
+      if (moment === "during") {
+        assert.equal(own.split?.deployment, fix);
+        fra.broken.set(live, "no database");
+        fra.changed();
+      }
+      await world.advance("1s");
+      assert.equal(own.live, fix);
+    });
+
+  it("skips its remaining steps if the live version fails during the rollout, unless it is paused", async () => {
+    await using test = await openRollout();
+    const { world, own, next, live, fra } = test;
+    await own.canaries.act("pause", next, ADA);
+    report(fra, live, DOWN);
+    await own.serve(1);
+    assert.equal(own.live, live);
+    await own.canaries.act("resume", next, ADA);
+    await world.advance("1s");
+    assert.equal(own.live, next);
+    assert.match((await own.view(next)).summary, /live version is down/);
+  });
+});
+
 describe("a user's action on a rollout", () => {
   it("pauses and resumes, and an unhealthy canary is rolled back even while paused", async () => {
-    await using test = await open();
+    await using test = await openRollout();
     const { own, next } = test;
     assert.equal((await own.canaries.act("pause", next, ADA)).outcome, "changed");
     assert.equal((await own.canaries.act("pause", next, ADA)).outcome, "unchanged");
@@ -380,7 +434,7 @@ describe("a user's action on a rollout", () => {
   });
 
   it("promotes, and reports success only once the deployment is live", async () => {
-    await using test = await open();
+    await using test = await openRollout();
     const { world, own, next, live } = test;
     await assert.rejects(world.environments.promote(next, ADA), /slipway canary promote/);
     await assert.rejects(own.canaries.act("promote", live, ADA), /has no canary rollout/);
@@ -393,7 +447,7 @@ describe("a user's action on a rollout", () => {
 
   for (const action of ["abort", "cancel"]) {
     it(`immediately removes the canary's traffic on ${action}, and drains the canary`, async () => {
-      await using test = await open();
+      await using test = await openRollout();
       const { world, own, next, live, fra } = test;
       const request = Promise.withResolvers<void>();
       world.machine.edge.requests.set(next, request.promise);
@@ -410,125 +464,4 @@ describe("a user's action on a rollout", () => {
       assert.deepEqual([own.live, fra.running], [live, [live]]);
     });
   }
-});
-
-describe("a rollout and other requests", () => {
-  it("is held by a rollback, which is never a canary", async () => {
-    await using test = await open();
-    const { world, own, live, fra } = test;
-    await own.serve(6);
-    const third = await world.deploy();
-    await world.environments.rollBack((await world.production()).id, ADA);
-    assert.deepEqual([own.live, own.split], [live, undefined]);
-    await world.advance("10s");
-    assert.deepEqual(
-      [await world.statusOf(third), (await own.view(third)).state],
-      ["stopped", "interrupted"],
-    );
-    assert.deepEqual(fra.running, [live]);
-    await world.environments.rollBack((await world.production()).id, { ...ADA, to: test.next });
-    await world.environments.promote(third, ADA);
-    assert.deepEqual([own.live, own.split], [third, undefined]);
-  });
-
-  it("does not block a stop or a deletion", async () => {
-    for (const action of ["stop", "delete"]) {
-      await using test = await open();
-      const { world, own, next, fra } = test;
-      if (action === "stop") await world.environments.stop((await world.production()).id, "ada");
-      else await world.deletions.delete("shop", "ada");
-      await world.advance("10s");
-      assert.deepEqual(
-        [own.split, fra.running, (await own.view(next)).state],
-        [undefined, [], "interrupted"],
-      );
-      assert.equal(await world.statusOf(next), action === "stop" ? "stopped" : "cancelled");
-    }
-  });
-
-  it("yields to a newer canary, and starts again from its first step if that one is rolled back", async () => {
-    await using test = await open();
-    const { world, own, next, live, fra } = test;
-    await own.serve(3);
-    await own.canaries.act("pause", next, ADA);
-    const stale = own.samples(BAD);
-    const newer = await world.deploy();
-    assert.deepEqual([own.split?.deployment, fra.running], [newer, [live, newer]]);
-    await assert.rejects(own.canaries.act("promote", next, ADA), /not running/);
-    await own.serve(1, BAD);
-    await own.report(stale);
-    assert.deepEqual([own.split?.deployment, own.split?.percent], [next, { fra: 5 }]);
-    assert.equal((await own.view(next)).state, "paused");
-  });
-
-  it("can be aborted after it has yielded, and then does not return", async () => {
-    await using test = await open();
-    const { world, own, next, live, fra } = test;
-    const newer = await world.deploy();
-    await own.canaries.act("abort", next, ADA);
-    await world.advance("1s");
-    assert.deepEqual([await world.statusOf(next), own.split?.deployment], ["cancelled", newer]);
-    await own.canaries.act("abort", newer, ADA);
-    await world.advance("10s");
-    assert.deepEqual([own.split, fra.running], [undefined, [live]]);
-  });
-
-  for (const moment of ["before it is queued", "while it is queued"]) {
-    it(`is drained if a stop arrives after the last step, ${moment}`, async () => {
-      await using test = await open();
-      const { world, own, next, fra } = test;
-      const { database, edge } = world.machine;
-      const request = Promise.withResolvers<void>();
-      edge.requests.set(next, request.promise);
-      await own.serve(5);
-      const { id } = await world.production();
-      // Accept the stop before the workflow learns the result of the chosen transaction.
-      const change = database.change.bind(database);
-      let stop;
-      database.change = async (work) => {
-        const result = await change(work);
-        const isDue =
-          moment === "while it is queued"
-            ? (await findRequest(database.read, next))?.isQueued === 1
-            : (await readCanary(database.read, next)).state === "passed";
-        if (!isDue || stop !== undefined) return result;
-        database.change = change;
-        stop = world.environments.stop(id, "ada");
-        await change(() => Promise.resolve());
-        return result;
-      };
-      await own.serve(1);
-      await stop;
-      await world.advance("1s");
-      assert.deepEqual([own.split, fra.running], [undefined, [next]]);
-      request.resolve();
-      await world.advance("1s");
-      assert.deepEqual([await world.statusOf(next), fra.running], ["stopped", []]);
-    });
-  }
-
-  it("is superseded by an urgent deployment", async () => {
-    await using test = await open();
-    const { world, own, next, fra } = test;
-    const urgent = await world.deploy({ skipCanary: true });
-    assert.deepEqual([own.live, own.split, fra.running], [urgent, undefined, [urgent]]);
-    assert.equal(await world.statusOf(next), "superseded");
-  });
-
-  it("does not block an earlier rollback, and is then compared with the version of that rollback", async () => {
-    await using test = await open();
-    const { world, own, live, fra } = test;
-    await own.serve(6);
-    fra.slow.add(live);
-    const rollback = world.environments.rollBack((await world.production()).id, ADA);
-    await world.advance("1s");
-    const third = await world.deploy();
-    await own.serve(3);
-    fra.slow.clear();
-    fra.changed();
-    await world.advance("10s");
-    assert.equal(own.live, live);
-    assert.equal((await rollback).outcome, "switch");
-    assert.deepEqual([(await own.view(third)).baseline, own.split?.percent], [live, { fra: 5 }]);
-  });
 });

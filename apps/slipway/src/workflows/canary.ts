@@ -11,18 +11,22 @@ import { CancelledError, TerminalError, type Context } from "@holdfast/sdk";
 import { interrupted } from "../database/activate.ts";
 import { readCanary, runningCanary, writeCanary } from "../database/canaries.ts";
 import type { Reader } from "../database/database.ts";
-import { noteStart } from "../database/requests.ts";
-import { transition, type DeploymentFailure } from "../database/transition.ts";
+import { dispatch } from "../database/environment-state.ts";
 import { stepsText } from "../model/canary-settings.ts";
-import { advanceCanary, dueAt, endCanary, evidenceOf, stepsOf, type Canary } from "../model/canary.ts";
-import { UNDER_WAY } from "../model/deployment-status.ts";
+import { advanceCanary, nextCheckAt, stepNote, stepsOf, type Canary } from "../model/canary.ts";
+import { reasonToSkipCanary } from "../model/environment-machine.ts";
+import type { DeploymentFailure } from "../model/environment-state.ts";
 import { missingRegionsOf } from "../model/missing-regions.ts";
 import { parsePlan } from "../model/plan.ts";
 import { PRODUCTION } from "../model/production.ts";
+import { canCompare } from "../model/request-order.ts";
 import { instanceProblem, RECHECK_MS } from "./canary-health.ts";
+import { giveUp } from "./give-up.ts";
+import { conflictWarnings } from "./leaving-files.ts";
+import { isFailing, promoteIfLiveIsDown } from "./live-health.ts";
 import { awaitRequests } from "./long-requests.ts";
 import { shownStep, type Machine } from "./machine.ts";
-import { requireFirst, standing, until, whileFirst, type Claim } from "./precedence.ts";
+import { report, stateOf, until, whileFirst, type Claim } from "./precedence.ts";
 
 interface Decision {
   readonly isNeeded: boolean;
@@ -34,22 +38,22 @@ interface Decision {
  *
  * @throws TerminalError "canary_unavailable" if the versions cannot be compared.
  */
-export async function planCanary(ctx: Context, machine: Machine, { request }: Claim): Promise<boolean> {
-  const { deployment } = request;
+export async function planCanary(ctx: Context, machine: Machine, claim: Claim): Promise<boolean> {
+  const { deployment } = claim.request;
   const describe = ({ note }: Decision): string => note;
   const step = { deployment, name: "canary", describe };
-  return (await shownStep(ctx, machine, step, () => decide(machine, deployment))).isNeeded;
+  return (await shownStep(ctx, machine, step, () => decide(machine, claim))).isNeeded;
 }
 
-async function decide(machine: Machine, deployment: string): Promise<Decision> {
+async function decide(machine: Machine, claim: Claim): Promise<Decision> {
+  const { deployment } = claim.request;
   const { database, clock } = machine;
   const row = await database.read
     .selectFrom("deployment")
     .innerJoin("environment", "environment.id", "deployment.environmentId")
     .leftJoin("deployment as live", "live.id", "environment.liveId")
     .select(["deployment.plan", "deployment.skipsCanary", "deployment.actor", "deployment.environmentId"])
-    .select(["environment.name", "environment.isStopped", "environment.liveId", "environment.replacingId"])
-    .select(["live.status as liveStatus", "live.plan as livePlan"])
+    .select(["environment.name", "environment.liveId", "environment.replacingId", "live.plan as livePlan"])
     .where("deployment.id", "=", deployment)
     .executeTakeFirstOrThrow();
   const plan = parsePlan(row.plan);
@@ -80,16 +84,15 @@ async function decide(machine: Machine, deployment: string): Promise<Decision> {
   const { liveId: baseline, environmentId } = row;
   if (row.skipsCanary === 1) return skip(`${row.actor} requested it`);
   if (row.name !== PRODUCTION) return skip("the environment is a preview");
-  if (baseline === null) return skip("no version is live");
-  const isReplaced = row.replacingId !== null;
-  if (row.isStopped === 1 || (row.liveStatus === "stopped" && !isReplaced))
-    return skip("the live version is not running");
   const liveRegions = parsePlan(row.livePlan)?.regions ?? [];
   const isLiveOffline =
     liveRegions.length > 0 && missingRegionsOf(machine.regions, liveRegions).length === liveRegions.length;
   // If a region of the new version is missing too, the configuration may only be mistyped.
-  if (isLiveOffline && missingRegionsOf(machine.regions, plan.regions).length === 0)
-    return skip("none of the live version's regions is configured");
+  const hasLostRegions = isLiveOffline && missingRegionsOf(machine.regions, plan.regions).length === 0;
+  const facts = { hasLostRegions, isFailing: await isFailing(machine, baseline) };
+  const reason = reasonToSkipCanary(await stateOf(claim, database.read), facts);
+  if (reason !== undefined || baseline === null) return skip(reason ?? "no version is live");
+  const isReplaced = row.replacingId !== null;
   if (isReplaced || (plan.settings.keepsFiles ?? (await keepsFiles(machine, baseline, environmentId))))
     throw unavailable(`${baseline} keeps persistent files, so two versions cannot run concurrently`);
   const regions = plan.regions.filter((region) => liveRegions.includes(region));
@@ -128,13 +131,15 @@ export async function rollOut(ctx: Context, machine: Machine, claim: Claim): Pro
 export async function withdrawCanary(
   ctx: Context,
   machine: Machine,
-  { request: { deployment } }: Claim,
+  claim: Claim,
   error: unknown,
 ): Promise<unknown> {
+  const { deployment } = claim.request;
   // The row decides the outcome, because a rollback or an abort can be committed after the step was interrupted.
-  const failure = await ctx.cleanup((c) => c.run("withdraw canary", () => withdraw(machine, deployment)));
+  const failure = await ctx.cleanup((c) => c.run("withdraw canary", () => withdraw(machine, claim)));
+  const warn = (): Promise<readonly string[]> => conflictWarnings(machine, deployment);
   const drainStep = (c: Context): Promise<string> =>
-    shownStep(c, machine, { deployment, name: "drain", describe: String }, ({ signal }) =>
+    shownStep(c, machine, { deployment, name: "drain", describe: String, warn }, ({ signal }) =>
       drain(machine, deployment, failure, signal),
     );
   // A cancellation that ends the rollout drains the canary. A cancellation after the rollout has ended skips the drain.
@@ -151,11 +156,12 @@ function begin(machine: Machine, claim: Claim): Promise<readonly { name: string;
     const first = canary?.steps[0];
     if (canary === undefined || first === undefined) throw interrupted();
     if (canary.state === "pending") {
-      await requireComparable(machine, claim, canary, change);
+      await requireComparable(machine, claim, change);
       canary.state = "running";
       first.startedAt = now;
       await writeCanary(change, deployment, canary, now);
-      await noteStart(change, id, now, true); // An earlier canary yields now.
+      // This ends any earlier canary.
+      await dispatch(change, claim.environment, "claim", { id, isImmediate: true }, now);
     }
     const hasRegions = canary.steps.some(({ region }) => region !== first.region);
     return canary.steps
@@ -168,20 +174,8 @@ function begin(machine: Machine, claim: Claim): Promise<readonly { name: string;
 }
 
 /** @throws TerminalError "interrupted" if the request must yield, or if either version has been stopped or replaced. */
-async function requireComparable(
-  machine: Machine,
-  claim: Claim,
-  canary: Canary,
-  reader: Reader,
-): Promise<void> {
-  requireFirst(await standing(machine, claim, reader));
-  const { status, liveId, isStopped } = await reader
-    .selectFrom("deployment")
-    .innerJoin("environment", "environment.id", "deployment.environmentId")
-    .select(["deployment.status", "environment.liveId", "environment.isStopped"])
-    .where("deployment.id", "=", claim.request.deployment)
-    .executeTakeFirstOrThrow();
-  if (status !== "verifying" || liveId !== canary.baseline || isStopped === 1) throw interrupted();
+async function requireComparable({ clock }: Machine, claim: Claim, reader: Reader): Promise<void> {
+  if (!canCompare(await stateOf(claim, reader), claim.request.deployment, clock.now())) throw interrupted();
 }
 
 /** Resolves when the step is complete. `isNeeded` is false if no further step must run. */
@@ -199,26 +193,29 @@ async function observe(
     if (canary === undefined || canary.state === "interrupted") throw interrupted();
     const failure = failureOf(canary);
     if (failure !== undefined) throw errorOf(failure);
-    if (isAtStep(canary)) await requireComparable(machine, claim, canary, reader);
+    if (isAtStep(canary)) await requireComparable(machine, claim, reader);
     return canary;
   };
   await desired.apply();
+  const since = clock.now();
   await whileFirst(machine, claim, cancelled, (signal) =>
     until(machine, signal, async () => {
       const canary = await read(database.read);
       const step = canary.steps[index];
       if (!isAtStep(canary) || step === undefined) return { isMet: true };
       const problem = await instanceProblem(machine, database.read, deployment);
+      if (problem === undefined && (await promoteIfLiveIsDown(machine, claim, canary)))
+        return { isMet: true };
       // Start a transaction only if there is a change to store, because every transaction triggers another check.
-      if (advanceCanary(canary, clock.now(), problem)) {
+      if (advanceCanary(canary, clock.now(), problem, since)) {
         await database.change(async (change) => {
           const latest = await read(change);
-          if (isAtStep(latest) && advanceCanary(latest, clock.now(), problem))
+          if (isAtStep(latest) && advanceCanary(latest, clock.now(), problem, since))
             await writeCanary(change, deployment, latest, clock.now());
         });
       }
       if (problem !== undefined) return { isMet: false, recheckAt: clock.now() + RECHECK_MS };
-      return { isMet: false, recheckAt: step.isOverdue === true ? undefined : dueAt(step) };
+      return { isMet: false, recheckAt: nextCheckAt(canary, step) };
     }),
   ).catch(async (error: unknown) => {
     await read(database.read); // An abort also interrupts the request. Report the abort in that case.
@@ -228,27 +225,14 @@ async function observe(
   const step = steps[index];
   if (step === undefined || (state === "promoted" && current === index))
     return { isNeeded: false, note: reason };
-  const { canary, live } = evidenceOf(step) ?? {};
-  const note = `healthy: ${canary?.serverErrorPercent}% errors in ${canary?.requests} requests (live: ${live?.serverErrorPercent}%)`;
-  return { isNeeded: current > index, note };
+  return { isNeeded: current > index, note: stepNote(step) };
 }
 
 /** Routes all traffic to the live version. Returns the failure if the rollout has ended permanently. */
-async function withdraw(
-  { database, desired, clock }: Machine,
-  deployment: string,
-): Promise<DeploymentFailure | null> {
-  const failure = await database.change(async (change) => {
-    const canary = await readCanary(change, deployment);
-    if (canary?.state === "running" || canary?.state === "pending") {
-      endCanary(canary, "interrupted", "Another request interrupted the rollout.");
-      await writeCanary(change, deployment, canary, clock.now());
-    } else if (canary?.state === "passed" || canary?.state === "promoted")
-      await writeCanary(change, deployment, { ...canary, isWithdrawn: true });
-    return failureOf(canary) ?? null;
-  });
-  await desired.apply();
-  return failure;
+async function withdraw(machine: Machine, claim: Claim): Promise<DeploymentFailure | null> {
+  await report(machine, claim, "withdraw", claim.request);
+  await machine.desired.apply();
+  return failureOf(await readCanary(machine.database.read, claim.request.deployment)) ?? null;
 }
 
 async function drain(
@@ -257,25 +241,24 @@ async function drain(
   failure: DeploymentFailure | null,
   cancelled: AbortSignal,
 ): Promise<string> {
-  const { database, edge, clock } = machine;
+  const { edge } = machine;
   const note = await awaitRequests(machine, deployment, cancelled, (signal) =>
     edge.whenDrained(deployment, signal),
   );
   // `standDown` sets the status for every other outcome.
-  if (failure?.code === "cancelled_by_user") {
-    await database.change((change) =>
-      transition(change, { deployment, from: UNDER_WAY, to: "cancelled", at: clock.now(), failure }),
-    );
-  }
+  if (failure?.code === "cancelled_by_user") await giveUp(machine, deployment, failure);
   return note;
 }
 
 function failureOf(canary: Canary | undefined): DeploymentFailure | undefined {
   const message = canary?.reason ?? "";
-  if (canary?.state === "rolled-back") return { code: "canary_failed", message };
+  if (canary?.state === "rolled-back") {
+    const isInconclusive = canary.steps[canary.current]?.isInconclusive === true;
+    return { code: isInconclusive ? "canary_inconclusive" : "canary_failed", message };
+  }
   return canary?.state === "aborted" ? { code: "cancelled_by_user", message } : undefined;
 }
 
 function errorOf({ code, message }: DeploymentFailure): TerminalError {
-  return new TerminalError(message, { code, status: code === "canary_failed" ? 422 : 409 });
+  return new TerminalError(message, { code, status: code === "cancelled_by_user" ? 409 : 422 });
 }

@@ -59,6 +59,16 @@ async function runsOnlyLiveVersion(world: World): Promise<void> {
   assert.deepEqual([world.machine.regions[0].running, deployment, state], [[live], live, "open"]);
 }
 
+/** Cancels the deployment in progress, and checks that `live` is the only version after the `wait`. */
+async function cancelDeployment(world: World, wait: "10s" | "1h", live: string): Promise<void> {
+  await world.advance("1s");
+  assert.ok(await cancel(world, "deployment/run"));
+  await world.advance(wait);
+  assert.deepEqual(await inFlight(world), []);
+  assert.equal((await world.production()).live, live);
+  await runsOnlyLiveVersion(world);
+}
+
 describe("a cancellation in the engine", () => {
   for (const keepsFiles of [false, true]) {
     const prepare = async (world: World) => {
@@ -109,11 +119,7 @@ describe("a cancellation in the engine", () => {
     world.machine.builder.settings = { regions: ["fra", "iad"], ready: "all but one" };
     const live = await world.deploy();
     world.machine.regions[1].slow.add(await world.begin());
-    await world.advance("1s");
-    assert.ok(await cancel(world, "deployment/run"));
-    await world.advance("10s");
-    assert.equal((await world.production()).live, live);
-    await runsOnlyLiveVersion(world);
+    await cancelDeployment(world, "10s", live);
   });
 
   it("prevents the switch during a canary's last health check", async () => {
@@ -136,13 +142,7 @@ describe("a cancellation in the engine", () => {
     await world.deploy();
     const edge = { status: () => ({}), publish: () => {}, whenRouted: () => new Promise(() => {}) };
     Object.assign(world.machine.regions[0], { edge });
-    const next = await world.begin();
-    await world.advance("1s");
-    assert.ok(await cancel(world, "deployment/run"));
-    await world.advance("1h");
-    assert.deepEqual(await inFlight(world), []);
-    assert.equal((await world.production()).live, next);
-    await runsOnlyLiveVersion(world);
+    await cancelDeployment(world, "1h", await world.begin());
   });
 
   it("drains a canary before it stops the canary", async () => {

@@ -20,7 +20,10 @@ export async function notePlan(
   beside: { readonly sourceDigest?: string } = {},
 ): Promise<void> {
   const { database, regions } = machine;
-  const plan = await withDiscovery(machine, deployment, planOf(built, regions));
+  const plan = await withDefaultRequests(
+    machine,
+    await withDiscovery(machine, deployment, planOf(built, regions)),
+  );
   await requireSidecarAccess(machine, deployment, plan);
   await database.change((change) =>
     change
@@ -29,6 +32,17 @@ export async function notePlan(
       .where("id", "=", deployment)
       .execute(),
   );
+}
+
+/** Adds the default resource requests to the plan, if any of its regions has them. */
+async function withDefaultRequests({ regions }: Machine, plan: Plan): Promise<Plan> {
+  const entries = await Promise.all(
+    regions
+      .filter(({ name }) => plan.regions.includes(name))
+      .map(async (region) => [region.name, (await region.defaultRequests?.()) ?? {}] as const),
+  );
+  const present = entries.filter(([, requests]) => Object.keys(requests).length > 0);
+  return present.length === 0 ? plan : { ...plan, defaultRequests: Object.fromEntries(present) };
 }
 
 /** Adds service discovery to the plan, if any of its regions has edge replicas. */

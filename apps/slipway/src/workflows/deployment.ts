@@ -1,10 +1,10 @@
 import { TerminalError, workflow, type WorkflowContext } from "@holdfast/sdk";
 import { z } from "zod";
 
-import type { ActivationRequest } from "../database/activate.ts";
 import { linksFor } from "../database/links.ts";
 import { variablesOf } from "../database/variables-of.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
+import type { ActivationRequest } from "../model/environment-state.ts";
 import { withWarnings } from "../model/image-warnings.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { Built } from "../model/interfaces/builder.ts";
@@ -249,7 +249,8 @@ function describeBuild({ artifact, image, isCached, warnings }: Built): string {
  * Returns the deployment's environment and artifact, and flags that select the pull, fetch, check and canary steps. Older journals
  * do not have these flags.
  */
-async function placeOf({ database, regions, baseDomain, hasBucket }: Machine, deployment: string) {
+async function placeOf(machine: Machine, deployment: string) {
+  const { database, regions, baseDomain, hasBucket } = machine;
   const row = await database.read
     .selectFrom("deployment")
     .innerJoin("environment", "environment.id", "deployment.environmentId")
@@ -257,6 +258,7 @@ async function placeOf({ database, regions, baseDomain, hasBucket }: Machine, de
     .where("deployment.id", "=", deployment)
     .executeTakeFirstOrThrow();
   const plan = parsePlan(row.plan);
+  if (plan?.image === undefined) await refuseLeavingFiles(machine, deployment); // An image is checked in its "pull" step.
   return {
     environment: row.id,
     host: `${row.label}.${baseDomain}`,
@@ -270,7 +272,7 @@ async function placeOf({ database, regions, baseDomain, hasBucket }: Machine, de
 
 function superseded(deployment: string): TerminalError {
   return new TerminalError(
-    `A newer deployment has already gone live, so Slipway did not switch traffic to ${deployment}.`,
+    `A newer deployment has replaced ${deployment}, so Slipway did not switch traffic to it.`,
     {
       code: "superseded_by_newer",
       status: 409,

@@ -7,6 +7,7 @@ import type { InstanceSpec, Region } from "../model/interfaces/region.ts";
 import type { Secrets } from "../model/interfaces/secrets.ts";
 import { missingRegionsOf } from "../model/missing-regions.ts";
 import { clusterTermsOf, parsePlan, termsOf, type Plan } from "../model/plan.ts";
+import { addPublicRoutes } from "../model/public-hosts.ts";
 import { RouteDistributor } from "./region-routes.ts";
 
 /** A route without its version. All routes from one pass share the same version. */
@@ -33,6 +34,8 @@ export interface DesiredStateParts {
   readonly edge: Edge;
   /** The domain that follows the label in the host names of deployments and environments, such as "localhost". */
   readonly baseDomain: string;
+  /** See `Machine.publicDomains`. */
+  readonly publicDomains: readonly string[];
   readonly onWarning: (message: string) => void;
 }
 
@@ -90,11 +93,14 @@ export class DesiredState {
       : {};
     const live = await this.#live();
     const wanted = await this.#wanted();
+    // The regions and the routes use the same splits, so that a region knows of a canary before its first request.
+    const splits = await canarySplits(this.#parts.database.read);
+    const canaries = [...splits.values()].map(({ deployment }) => deployment);
     for (const region of regions) {
       const instances = wanted.filter(({ where }) => where.includes(region.name)).map(({ spec }) => spec);
-      region.apply({ generation: this.#generation, instances, live, ...forClusters });
+      region.apply({ generation: this.#generation, instances, live, canaries, ...forClusters });
     }
-    const all = await this.#routes(wanted);
+    const all = await this.#routes(wanted, splits);
     const balances = new Map(
       wanted.flatMap(({ spec, balance }) => (balance ? [[spec.deployment, balance]] : [])),
     );
@@ -190,7 +196,10 @@ export class DesiredState {
    * Returns the route of each host name. Every running deployment has its own host name, so it can be viewed before it is
    * live.
    */
-  async #routes(running: readonly Wanted[]): Promise<Map<string, Route>> {
+  async #routes(
+    running: readonly Wanted[],
+    splits: Awaited<ReturnType<typeof canarySplits>>,
+  ): Promise<Map<string, Route>> {
     const { database, baseDomain } = this.#parts;
     const environments = await database.read
       .selectFrom("environment")
@@ -207,7 +216,6 @@ export class DesiredState {
       ])
       .execute();
     const domains = await database.read.selectFrom("domain").select(["host", "environmentId"]).execute();
-    const splits = await canarySplits(database.read);
     const routes = new Map<string, Route>();
     for (const { where, spec } of running) {
       const { deployment } = spec;
@@ -227,6 +235,7 @@ export class DesiredState {
       const { port: _, ...others } = route;
       for (const { host, environmentId } of domains) if (environmentId === row.id) routes.set(host, others);
     }
+    addPublicRoutes(routes, this.#parts.publicDomains);
     return routes;
   }
 

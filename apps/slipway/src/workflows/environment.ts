@@ -1,23 +1,30 @@
 import { CancelledError, object, TerminalError, type Duration, type ObjectContext } from "@holdfast/sdk";
 
-import {
-  activate,
-  interrupted,
-  stopUnvisited,
-  type Activation,
-  type ActivationRequest,
-} from "../database/activate.ts";
+import { activate, interrupted, stopUnvisited, type Activation } from "../database/activate.ts";
 import { nameOfEnvironment, recordDeed } from "../database/audit.ts";
-import { findRequest, overruleEarlier, requestsToStart } from "../database/requests.ts";
+import { dispatch } from "../database/environment-state.ts";
+import { requestsToStart } from "../database/requests.ts";
 import { allowWake, transition } from "../database/transition.ts";
 import { RUNNING, type DeploymentStatus } from "../model/deployment-status.ts";
+import type { ActivationRequest } from "../model/environment-state.ts";
+import { earlierStarts } from "../model/request-order.ts";
 import { bringUp, unpack, UNPACK_RETRY } from "./bring-up.ts";
 import { instanceProblem, isReadyForSwitch } from "./canary-health.ts";
 import { checkVersion } from "./check-version.ts";
 import { giveUp } from "./give-up.ts";
+import { rejectConflictingFiles } from "./leaving-files.ts";
 import { storedPlan, windDown } from "./long-requests.ts";
 import { shownStep, type Machine } from "./machine.ts";
-import { isInterruption, requireFirst, standDown, standing, whileFirst, type Claim } from "./precedence.ts";
+import {
+  isInterruption,
+  report,
+  requireFirst,
+  standDown,
+  standing,
+  stateOf,
+  whileFirst,
+  type Claim,
+} from "./precedence.ts";
 import { deleteDeployment, deletePreview, endPreview, isWorkedOn } from "./preview.ts";
 import { retirementStop, type StoppedBy } from "./references.ts";
 import { hasToEndFirst, lacksCapacity, untilAbandonedStopped, untilStopped } from "./regions.ts";
@@ -90,7 +97,7 @@ export function defineEnvironment(machine: Machine) {
       const live = await ctx.run("close", () => closeEnvironment(machine, ctx.key, by));
       if (live === null) return;
       await lastRequests(ctx, machine, live, DRAIN_BEFORE_STOP);
-      await ctx.run("stop", () => stopLive(machine, ctx.key, live));
+      await ctx.run("stop", () => stopLive(machine, ctx.key, live, by));
     }),
 
     /** Stops a preview and deletes all its data. Deployments that are created for the preview during the removal are kept. */
@@ -151,7 +158,14 @@ async function look(machine: Machine, claim: Claim): Promise<View> {
   const isRunning = rows.some(({ id }) => id === liveId);
   if (!isBegun && !(isRunning && (await hasToEndFirst(regions, { live: liveId, environment }, plan))))
     return { isUp };
-  const lingering = rows.filter(({ id, status }) => status === "ready" && id !== liveId).map(({ id }) => id);
+  // A replaced canary can drain for minutes, and the next version would start without the files in the meantime.
+  const yielding = earlierStarts(await stateOf(claim, database.read), request.id);
+  const lingering = rows
+    .filter(
+      ({ id, status }) => status === "ready" || yielding.some(({ deploymentId }) => deploymentId === id),
+    )
+    .map(({ id }) => id)
+    .filter((id) => id !== liveId);
   return { isUp, ending: liveId, lingering };
 }
 
@@ -214,6 +228,7 @@ async function replace(ctx: ObjectContext, machine: Machine, claim: Claim, view:
           whileFirst(machine, claim, signal, async (whileWanted) => {
             await unpack(machine, deployment, attempt);
             await checkVersion(machine, deployment, whileWanted);
+            if (claim.request.isCanary === true) await rejectConflictingFiles(machine, deployment);
             await untilAbandonedStopped(machine, ctx.key, deployment);
           }),
       );
@@ -280,6 +295,7 @@ async function end(
     { deployment: next, name: "end", describe: () => `stopped ${ending}, holding requests` },
     async ({ signal }) => {
       const all = [...lingering.filter((deployment) => deployment !== next), ending];
+      if (lingering.length > 0) await report(machine, claim, "freeCapacity", claim.request);
       for (const deployment of all) await stopReady(machine, deployment);
       await whileFirst(machine, claim, signal, () =>
         Promise.all(all.map((each) => untilStopped(machine, each))),
@@ -312,22 +328,19 @@ async function closeEnvironment(
 ): Promise<string | null> {
   const live = await database.change(async (change) => {
     if (by !== "idle") {
-      const request = await findRequest(change, by.request ?? "");
-      if (by.request !== undefined && request?.endedAs !== null) return undefined;
-      if (request !== undefined) await overruleEarlier(change, environment, request);
+      const outcome = await dispatch(change, environment, "close", { id: by.request }, clock.now());
+      if (outcome === "superseded") return undefined;
       await change
         .updateTable("environment")
-        .set({ replacingId: null, isHandingOver: 0 })
+        .set((row) => ({
+          replacingId: null,
+          isHandingOver: 0,
+          routeVersion: row("routeVersion", "+", Number(outcome === "stopped")),
+        }))
         .where("id", "=", environment)
         .execute();
-      const { numUpdatedRows } = await change
-        .updateTable("environment")
-        .set((row) => ({ isStopped: 1, routeVersion: row("routeVersion", "+", 1) }))
-        .where("id", "=", environment)
-        .where("isStopped", "=", 0)
-        .executeTakeFirst();
       const target = await nameOfEnvironment(change, environment);
-      if (numUpdatedRows > 0n)
+      if (outcome === "stopped")
         await recordDeed(change, { at: clock.now(), actor: by.actor, action: "stop", target });
     }
     return change
@@ -342,10 +355,10 @@ async function closeEnvironment(
 }
 
 /**
- * Stops the live version. If the environment has files, also stops the earlier versions that are still running, because the
- * next version would not get the files while they are running.
+ * Stops the live version. If the environment has files, also stops a draining canary and the earlier versions that are
+ * still running, because the next version would not get the files while they are running.
  */
-async function stopLive(machine: Machine, environment: string, live: string): Promise<void> {
+async function stopLive(machine: Machine, environment: string, live: string, by: StoppedBy): Promise<void> {
   const { database, regions, clock } = machine;
   if (await hasToEndFirst(regions, { live, environment }, undefined)) {
     const earlier = await database.read
@@ -357,6 +370,9 @@ async function stopLive(machine: Machine, environment: string, live: string): Pr
       .execute();
     for (const { id } of earlier)
       await database.change((change) => stopUnvisited(change, environment, id, clock.now()));
+    const id = by === "idle" ? undefined : by.request;
+    if (id !== undefined)
+      await database.change((change) => dispatch(change, environment, "freeCapacity", { id }, clock.now()));
   }
   await stopReady(machine, live);
 }

@@ -1,8 +1,7 @@
 import { CancelledError, TerminalError } from "@holdfast/sdk";
 
-import type { DeploymentFailure } from "../database/transition.ts";
-import { transition } from "../database/transition.ts";
-import { UNDER_WAY } from "../model/deployment-status.ts";
+import { dispatch } from "../database/environment-state.ts";
+import type { DeploymentFailure } from "../model/environment-state.ts";
 import { isFailureCode } from "../model/failure-codes.ts";
 import { describeFailure } from "../model/failure.ts";
 import type { Machine } from "./machine.ts";
@@ -20,14 +19,10 @@ export async function giveUp(
   await machine.database.change(async (change) => {
     const row = await change
       .selectFrom("deployment")
-      .select("liveAt")
+      .select("environmentId")
       .where("id", "=", deployment)
       .executeTakeFirst();
-    if (row === undefined) return;
-    const to = failure.code === "cancelled_by_user" ? "cancelled" : "failed";
-    if (row.liveAt === null) await transition(change, { deployment, from: UNDER_WAY, to, at, failure });
-    else
-      await transition(change, { deployment, from: ["deploying", "verifying"], to: "stopped", at, failure });
+    if (row !== undefined) await dispatch(change, row.environmentId, "fail", { deployment, failure }, at);
   });
   await machine.desired.apply();
 }

@@ -6,7 +6,7 @@ import { variablesOf } from "../database/variables-of.ts";
 import { checkFailed, clusterImageWarnings } from "../model/image-warnings.ts";
 import { parsePlan, termsOf, type Plan } from "../model/plan.ts";
 import { unsavedFilesText } from "../model/unsaved-files-text.ts";
-import { filesLeftBehind } from "./leaving-files.ts";
+import { fileWarnings } from "./leaving-files.ts";
 import type { Machine } from "./machine.ts";
 
 /**
@@ -70,13 +70,11 @@ export async function warningsAfterStart(
   deployment: string,
   plan: Plan,
 ): Promise<readonly string[]> {
-  if (plan.image === undefined) return [];
+  const ofFiles = await fileWarnings(machine, deployment);
+  if (plan.image === undefined) return ofFiles;
   const local = machine.regions.filter(({ takes }) => takes !== "images");
   const notes = local.flatMap((region) => region.notes?.().get(deployment) ?? []);
-  // Inaccessible files cause only a warning here. They fail a new deployment at an earlier step, but must not prevent a
-  // rollback.
-  const leftBehind = (await filesLeftBehind(machine, deployment)) ?? [];
-  return [leftBehind, notes, await unsavedFilesWarning(machine, deployment, plan)].flat();
+  return [ofFiles, notes, await unsavedFilesWarning(machine, deployment, plan)].flat();
 }
 
 async function unsavedFilesWarning(

@@ -36,7 +36,10 @@ export interface Machine {
   readonly regions: readonly Region[];
   readonly recorder: StepRecorder;
   readonly workspace: Workspace;
+  /** The domain of the host names in journals and health checks. It never changes. */
   readonly baseDomain: string;
+  /** The domains of `--base-domain`, under which the generated host names are also served. Users see the first one. */
+  readonly publicDomains: readonly string[];
   readonly caches: Caches;
   /** The maximum number of concurrent instances across all deployments. */
   readonly instancesMax: number;

@@ -1,11 +1,14 @@
-/** Makes a request's steps wait for later requests and yield to them. See `database/requests.ts` for the rules. */
+/** Makes a request's steps wait for later requests and yield to them. See `model/request-order.ts` for the rules. */
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { interrupted, standingOf, type ActivationRequest, type Standing } from "../database/activate.ts";
+import { interrupted } from "../database/activate.ts";
 import type { Reader } from "../database/database.ts";
-import { findRequest, isLater, requestsToStart, suspendStart, updateRequest } from "../database/requests.ts";
+import { dispatch, readState } from "../database/environment-state.ts";
 import { allowWake } from "../database/transition.ts";
+import type { EventName, InputOf, OutcomeOf } from "../model/environment-machine.ts";
+import type { ActivationRequest, EnvironmentState } from "../model/environment-state.ts";
+import { standingOf, type Standing } from "../model/request-order.ts";
 import { failureOf, giveUp } from "./give-up.ts";
 import type { Machine } from "./machine.ts";
 
@@ -23,8 +26,26 @@ export interface Condition {
   readonly recheckAt?: number | undefined;
 }
 
-export function standing(machine: Machine, claim: Claim, reader: Reader = machine.database.read) {
-  return standingOf(reader, claim.environment, claim.request, machine.clock.now());
+export function stateOf({ environment, request }: Claim, reader: Reader): Promise<EnvironmentState> {
+  return readState(reader, environment, request.deployment);
+}
+
+export async function standing(
+  machine: Machine,
+  claim: Claim,
+  reader: Reader = machine.database.read,
+): Promise<Standing> {
+  return standingOf(await stateOf(claim, reader), claim.request, machine.clock.now());
+}
+
+/** Reports an event to the environment's state machine, in a transaction of its own. */
+export function report<Name extends EventName>(
+  { database, clock }: Machine,
+  { environment }: Claim,
+  event: Name,
+  input: InputOf<Name>,
+): Promise<OutcomeOf<Name>> {
+  return database.change((change) => dispatch(change, environment, event, input, clock.now()));
 }
 
 /** @throws TerminalError "interrupted", unless the request may continue. */
@@ -106,22 +127,11 @@ export async function standDown(
   error: unknown,
 ): Promise<void> {
   const { database, desired, clock } = machine;
-  const { id, deployment } = request;
-  if (!isInterruption(error)) await giveUp(machine, deployment, failureOf(error));
+  const { deployment } = request;
+  const hasFailed = !isInterruption(error);
+  if (hasFailed) await giveUp(machine, deployment, failureOf(error));
   await database.change(async (change) => {
-    const own = await findRequest(change, id);
-    const failed = !isInterruption(error) && own?.endedAs === null ? ({ endedAs: "failed" } as const) : {};
-    await updateRequest(change, id, { isQueued: 0, wantsRelease: 0, releasingSince: null, ...failed });
-    const others = await requestsToStart(change, deployment);
-    const isTakenOver = own !== undefined && others.some((row) => row.kind !== "wake" && isLater(row, own));
-    // If the deployment was replacing the live version, always stop its instances, even if a later request needs them. The
-    // live version may restart before that request runs.
-    const place = await change
-      .selectFrom("environment")
-      .select("replacingId")
-      .where("id", "=", environment)
-      .executeTakeFirst();
-    if (!isTakenOver || place?.replacingId === deployment) await suspendStart(change, request, clock.now());
+    await dispatch(change, environment, "standDown", { ...request, hasFailed }, clock.now());
     if (request.kind === "wake") await allowWake(change, deployment);
   });
   await desired.apply();

@@ -1,7 +1,7 @@
 /** The idempotent steps that remove a preview. */
 
+import { dispatch } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
-import { endRequests, pendingRequests } from "../database/requests.ts";
 import { transition } from "../database/transition.ts";
 import { UNDER_WAY } from "../model/deployment-status.ts";
 import type { Machine } from "./machine.ts";
@@ -29,7 +29,7 @@ export async function endPreview({ database, desired, clock }: Machine, environm
       }))
       .where("id", "=", environment)
       .execute();
-    await endRequests(change, await pendingRequests(change, environment), "cancelled");
+    await dispatch(change, environment, "cancelRequests", undefined, at);
     const failure = {
       code: "cancelled_by_user",
       message: `The environment was removed by ${actor}.`,

@@ -2,8 +2,9 @@ import { object, type ObjectContext } from "@holdfast/sdk";
 
 import { recordDeed } from "../database/audit.ts";
 import type { Change } from "../database/database.ts";
+import { dispatch } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
-import { endRequests } from "../database/requests.ts";
+import { projectRevisionOf, readRevisions } from "../database/revisions.ts";
 import { transition } from "../database/transition.ts";
 import { RUNNING, UNDER_WAY } from "../model/deployment-status.ts";
 import type { Machine } from "./machine.ts";
@@ -24,12 +25,16 @@ export interface DeletionRequest {
   readonly dueAt: number;
   readonly actor: string;
   readonly reason?: string;
+  /** If set, nothing is deleted unless the project still has this revision. */
+  readonly ifRevision?: string;
 }
 
 export type DeletionOutcome =
   | { readonly kind: "scheduled"; readonly id: string; readonly dueAt: number }
   /** A deletion was already scheduled, so the request had no effect. */
-  | { readonly kind: "unchanged"; readonly id: string; readonly dueAt: number };
+  | { readonly kind: "unchanged"; readonly id: string; readonly dueAt: number }
+  /** The project no longer has the request's revision. */
+  | { readonly kind: "outdated" };
 
 /**
  * Defines the virtual object that deletes and restores a project. Its handlers run one at a time, so if a restore races with
@@ -46,7 +51,7 @@ export function defineProject(machine: Machine) {
         await desired.apply();
         return scheduled;
       });
-      if (outcome.kind === "unchanged") return outcome;
+      if (outcome.kind !== "scheduled") return outcome;
       const delay = `${Math.max(0, outcome.dueAt - (await ctx.date.now()))}ms` as const;
       const purge = await ctx.send(projectPurge, ctx.key, outcome.id, { delay, id: outcome.id });
       await ctx.run("note the call", () => noteCall(machine, outcome.id, purge.invocationId));
@@ -99,7 +104,7 @@ async function wake(
 async function schedule(
   change: Change,
   projectId: string,
-  { id, dueAt, actor, reason }: DeletionRequest,
+  { id, dueAt, actor, reason, ifRevision }: DeletionRequest,
   at: number,
 ): Promise<DeletionOutcome> {
   const project = await change
@@ -113,6 +118,11 @@ async function schedule(
     const kind = project.deletionId === id ? "scheduled" : "unchanged";
     return { kind, id: project.deletionId, dueAt: project.dueAt ?? dueAt };
   }
+  if (
+    ifRevision !== undefined &&
+    ifRevision !== projectRevisionOf(await readRevisions(change, "projectId", projectId))
+  )
+    return { kind: "outdated" };
   await change
     .insertInto("deletion")
     .values({
@@ -151,13 +161,12 @@ async function grow(change: Change, projectId: string): Promise<void> {
 }
 
 async function stopAll(change: Change, projectId: string, at: number): Promise<void> {
-  const requests = await change
-    .selectFrom("request")
-    .innerJoin("environment", "environment.id", "request.environmentId")
-    .select("request.id")
-    .where("environment.projectId", "=", projectId)
+  const environments = await change
+    .selectFrom("environment")
+    .select("id")
+    .where("projectId", "=", projectId)
     .execute();
-  await endRequests(change, requests, "cancelled");
+  for (const { id } of environments) await dispatch(change, id, "cancelRequests", undefined, at);
   const running = await change
     .selectFrom("deployment")
     .innerJoin("environment", "environment.id", "deployment.environmentId")

@@ -6,7 +6,8 @@
 
 import type { HandlerRef } from "@holdfast/sdk";
 
-import type { Activation, ActivationRequest } from "../database/activate.ts";
+import type { Activation } from "../database/activate.ts";
+import type { ActivationRequest } from "../model/environment-state.ts";
 
 export interface Retirement {
   readonly deployment: string;

@@ -84,6 +84,24 @@ describe("a release command", () => {
     assert.deepEqual([(await world.production()).live, await world.statusOf(older)], [newer, "superseded"]);
   });
 
+  it("does not run after the release command of a newer deployment that fails", async () => {
+    await using world = await World.open();
+    const { region, second, begin, unblock, released } = await withRelease(world);
+    const running = await begin(region.hangingReleases, region.slow);
+    const older = await begin();
+    const newer = await begin(region.slow);
+    await unblock(region.hangingReleases);
+    await world.deployments.cancel(running, "ada");
+    await world.deployments.cancel(newer, "ada");
+    await world.advance("10s");
+    const { status, failure } = (await world.views.deployment(older)) ?? {};
+    assert.deepEqual(
+      [released(), status, (await world.production()).live],
+      [[running, newer], "superseded", second],
+    );
+    assert.match(failure?.message ?? "", new RegExp(`${newer} has already run`));
+  });
+
   for (const keepsFiles of [false, true]) {
     it(`runs once across a yield and a crash, with keepsFiles ${keepsFiles}`, async () => {
       await using world = await World.open();

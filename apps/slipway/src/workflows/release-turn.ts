@@ -5,19 +5,14 @@
 
 import { TerminalError, type Context } from "@holdfast/sdk";
 
-import type { Reader } from "../database/database.ts";
-import {
-  findRequest,
-  isLater,
-  noteStart,
-  requestsOf,
-  updateRequest,
-  type RequestRow,
-} from "../database/requests.ts";
-import { transition } from "../database/transition.ts";
-import { UNDER_WAY } from "../model/deployment-status.ts";
+import { interrupted } from "../database/activate.ts";
+import { dispatch } from "../database/environment-state.ts";
+import { findRequest } from "../database/requests.ts";
+import { newerRelease } from "../database/transition.ts";
+import { requestIn, type DeploymentFailure } from "../model/environment-state.ts";
+import { blockedByRelease, releaseAhead } from "../model/request-order.ts";
 import type { Machine } from "./machine.ts";
-import { requireFirst, standing, until, whileFirst, type Claim, type Condition } from "./precedence.ts";
+import { report, stateOf, until, whileFirst, type Claim, type Condition } from "./precedence.ts";
 
 /** The default for `releaseGrace`. It is long, because stopping a migration that is merely slow does more harm than waiting. */
 const RELEASE_GRACE_MS = 15 * 60_000;
@@ -47,7 +42,10 @@ export async function inReleaseTurn(
 ): Promise<void> {
   await ctx.run("wait for other release commands", async ({ signal }) => {
     if (await holdsReleaseTurn(machine, claim)) return;
-    await whileFirst(machine, claim, signal, (inner) => takeTurn(machine, claim, inner));
+    const failure = await whileFirst(machine, claim, signal, (inner) => takeTurn(machine, claim, inner));
+    if (failure === undefined) return;
+    await report(machine, claim, "supersede", { deployment: claim.request.deployment, failure });
+    throw new TerminalError(failure.message, { code: failure.code, status: 409 });
   });
   let running: Promise<unknown> = Promise.resolve();
   try {
@@ -61,12 +59,7 @@ export async function inReleaseTurn(
     await ctx.cleanup((c) => c.run("wait for the release command to stop", async () => void (await running)));
     throw error;
   }
-  await ctx.run("end release turn", () =>
-    machine.database.change(async (change) => {
-      await updateRequest(change, claim.request.id, { releasingSince: null });
-      await noteStart(change, claim.request.id, machine.clock.now());
-    }),
-  );
+  await ctx.run("end release turn", () => report(machine, claim, "endRelease", claim.request));
 }
 
 export async function holdsReleaseTurn({ database }: Machine, { request }: Claim): Promise<boolean> {
@@ -74,42 +67,27 @@ export async function holdsReleaseTurn({ database }: Machine, { request }: Claim
   return own !== undefined && own.releasingSince !== null;
 }
 
-async function takeTurn(machine: Machine, claim: Claim, signal: AbortSignal): Promise<void> {
+/** Returns a failure if the release command must not run. */
+async function takeTurn(
+  machine: Machine,
+  claim: Claim,
+  signal: AbortSignal,
+): Promise<DeploymentFailure | undefined> {
   const { database, clock } = machine;
-  const { id } = claim.request;
-  const isFree = async (reader: Reader): Promise<boolean> =>
-    releaseAhead(await requestsOf(reader, claim.environment), id) === undefined;
-  await database.change((change) => updateRequest(change, id, { wantsRelease: 1 }));
-  for (let isTaken = false; !isTaken;) {
-    await until(machine, signal, async () => ({ isMet: await isFree(database.read) }));
-    isTaken = await database.change(async (change) => {
+  const { environment, request } = claim;
+  await report(machine, claim, "awaitRelease", request);
+  for (;;) {
+    await until(machine, signal, async () => ({
+      isMet: releaseAhead(await stateOf(claim, database.read), request.id) === undefined,
+    }));
+    const outcome = await database.change(async (change) => {
       signal.throwIfAborted();
-      requireFirst(await standing(machine, claim, change));
-      if (!(await isFree(change))) return false;
-      await updateRequest(change, id, { wantsRelease: 0, releasingSince: clock.now() });
-      return true;
+      const input = { ...request, newerRelease: await newerRelease(change, request.deployment) };
+      return dispatch(change, environment, "beginRelease", input, clock.now());
     });
+    if (outcome === "interrupted") throw interrupted();
+    if (outcome !== "busy") return outcome === "acquired" ? undefined : outcome;
   }
-}
-
-/**
- * Returns the request that the release command of request `id` must wait for. The newest waiting command runs first. No
- * command starts while a later request is starting, because an older migration could undo a newer one.
- */
-export function releaseAhead(requests: readonly RequestRow[], id: string): RequestRow | undefined {
-  const own = requests.find((row) => row.id === id);
-  if (own === undefined || own.releasingSince !== null) return undefined;
-  return (
-    requests.find((row) => row.releasingSince !== null) ??
-    requests.find(
-      (row) => (row.wantsRelease === 1 || row.claimsAt !== null) && row.endedAs === null && isLater(row, own),
-    )
-  );
-}
-
-/** Returns a request other than `id` whose release command is running in the environment's exclusive handler. */
-export function exclusiveRelease(requests: readonly RequestRow[], id: string): RequestRow | undefined {
-  return requests.find((row) => row.id !== id && row.releasingSince !== null && row.isQueued === 1);
 }
 
 async function runStoppably(
@@ -138,14 +116,7 @@ async function runStoppably(
     if (reason === undefined || signal.aborted) throw error;
     const { deployment } = claim.request;
     const failure = { code: "superseded_by_newer", message: reason.message } as const;
-    const wanted = {
-      deployment,
-      from: UNDER_WAY,
-      to: "superseded",
-      at: machine.clock.now(),
-      failure,
-    } as const;
-    await machine.database.change((change) => transition(change, wanted));
+    await report(machine, claim, "supersede", { deployment, failure });
     throw reason;
   } finally {
     stop.abort();
@@ -158,20 +129,18 @@ async function runStoppably(
  */
 async function reasonToStop(
   { database, clock }: Machine,
-  { environment, request }: Claim,
+  claim: Claim,
   graceMs: number,
 ): Promise<TerminalError | number | undefined> {
-  const own = await findRequest(database.read, request.id);
+  const { request } = claim;
+  const state = await stateOf(claim, database.read);
+  const own = requestIn(state, request.id);
   if (own === undefined && request.isRecorded !== true) return undefined;
   if (own === undefined || own.endedAs === "cancelled") {
     const message = `The release command of ${request.deployment} was cancelled.`;
     return new TerminalError(message, { code: "cancelled_by_user", status: 409 });
   }
-  const isBlocked = (row: RequestRow): boolean =>
-    row.wantsRelease === 1 || (own.isQueued === 1 && (row.isQueued === 1 || row.claimsAt !== null));
-  const later = (await requestsOf(database.read, environment)).find(
-    (row) => row.endedAs === null && isLater(row, own) && isBlocked(row),
-  );
+  const later = blockedByRelease(state, own);
   if (later === undefined) return undefined;
   const deadline = (own.releasingSince ?? 0) + graceMs;
   if (clock.now() < deadline) return deadline;

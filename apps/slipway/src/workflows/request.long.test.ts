@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { describe, it } from "node:test";
 
 import { BuildQueue } from "../builders/build-queue.ts";
-import { acceptRequest } from "../database/requests.ts";
+import { dispatch } from "../database/environment-state.ts";
 import type { BuildRequest } from "../model/interfaces/builder.ts";
 import { World } from "../testing/world.ts";
 import { waitForRequest } from "../text/waiting.ts";
@@ -272,8 +272,8 @@ describe("requests and restarts", () => {
     await using world = await World.open();
     const live = await world.deploy();
     const { id: environmentId } = await world.production();
-    const stop = { ...ADA, id: "delayed", environmentId, kind: "stop", deploymentId: null } as const;
-    await world.machine.database.change((change) => acceptRequest(change, stop, 0));
+    const stop = { ...ADA, id: "delayed" };
+    await world.machine.database.change((change) => dispatch(change, environmentId, "stop", stop, 0));
     await world.environments.wake(environmentId, ADA);
     await world.look();
     await world.advance("20s");
@@ -311,10 +311,10 @@ describe("requests and restarts", () => {
 describe("interrupted requests", () => {
   it("are carried out after a crash between inserting their row and starting their workflow", async () => {
     await using world = await World.open();
-    const [first] = [await world.deploy(), await world.deploy()];
+    const [first, second] = [await world.deploy(), await world.deploy()];
     const { id: environmentId } = await world.production();
-    const wanted = { ...ADA, id: "lost", environmentId, kind: "rollback", deploymentId: first } as const;
-    await world.machine.database.change((change) => acceptRequest(change, wanted, 0));
+    const wanted = { ...ADA, id: "lost", previous: first, seen: second };
+    await world.machine.database.change((change) => dispatch(change, environmentId, "rollback", wanted, 0));
     await world.look();
     await world.advance("10s");
     await assertServes(world, first);

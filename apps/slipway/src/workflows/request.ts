@@ -1,26 +1,32 @@
 import { workflow, type Context } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { conclude, type Activation, type ActivationRequest } from "../database/activate.ts";
-import {
-  deleteRequest,
-  enterDeployment,
-  findRequest,
-  requestsOf,
-  updateRequest,
-} from "../database/requests.ts";
+import { conclude, type Activation } from "../database/activate.ts";
+import { dispatch } from "../database/environment-state.ts";
+import { findRequest } from "../database/requests.ts";
+import type { ActivationRequest } from "../model/environment-state.ts";
+import { exclusiveRelease } from "../model/request-order.ts";
 import { bringUp, resumeRelease, unpack, UNPACK_RETRY } from "./bring-up.ts";
 import { planCanary, rollOut, withdrawCanary } from "./canary.ts";
 import { storedPlan } from "./long-requests.ts";
 import { shownStep, type Machine } from "./machine.ts";
-import { isInterruption, standDown, standing, until, whileFirst, type Claim } from "./precedence.ts";
+import {
+  isInterruption,
+  report,
+  standDown,
+  standing,
+  stateOf,
+  until,
+  whileFirst,
+  type Claim,
+} from "./precedence.ts";
 import { environmentActivate, environmentRemove, environmentSettle, environmentStop } from "./references.ts";
 import { hasToEndFirst } from "./regions.ts";
-import { exclusiveRelease, holdsReleaseTurn } from "./release-turn.ts";
+import { holdsReleaseTurn } from "./release-turn.ts";
 
 const input = z.object({ id: z.string() });
 
-/** Carries out a promotion, rollback, restart, stop or removal that `acceptRequest` has recorded. */
+/** Carries out a promotion, rollback, restart, stop or removal that the state machine has accepted. */
 export function defineRequest(machine: Machine) {
   return workflow(
     "request",
@@ -101,12 +107,9 @@ async function awaitTurn(
   signal: AbortSignal,
 ): Promise<Preparation | "conclude"> {
   const { database, regions } = machine;
-  const { id, kind, deployment } = claim.request;
+  const { kind, deployment } = claim.request;
   if (await holdsReleaseTurn(machine, claim)) return "release";
-  await database.change(async (change) => {
-    if (kind === "deploy") await enterDeployment(change, deployment);
-    await updateRequest(change, id, { isQueued: 0 });
-  });
+  await report(machine, claim, "enter", claim.request);
   await until(machine, signal, async () => ({ isMet: (await standing(machine, claim)).state !== "behind" }));
   if ((await standing(machine, claim)).state === "over") return "conclude";
   const { status, liveId, liveStatus, replacingId } = await database.read
@@ -164,12 +167,12 @@ async function prepareSwitch(
       );
     }
     await ctx.run("queue", async ({ signal }) => {
-      await database.change((change) => updateRequest(change, id, { isQueued: 1 }));
+      await report(machine, claim, "queue", { id });
       // Wait here for any release command that is running in the exclusive handler. A call that is queued for that handler
       // would not notice a cancellation until the command had ended.
       await whileFirst(machine, claim, signal, (inner) =>
         until(machine, inner, async () => ({
-          isMet: exclusiveRelease(await requestsOf(database.read, claim.environment), id) === undefined,
+          isMet: exclusiveRelease(await stateOf(claim, database.read), id) === undefined,
         })),
       );
     });
@@ -217,7 +220,7 @@ export async function finishRequest(
   await ctx.cleanup(async (c) => {
     const isHeld = await c.run("finish", () =>
       database.change(async (change) => {
-        await deleteRequest(change, id, clock.now());
+        await dispatch(change, environment, "finish", { id }, clock.now());
         const row = await change
           .selectFrom("environment")
           .select(["replacingId", "isHandingOver"])

@@ -1,15 +1,25 @@
 {{- define "holdfast.metadata" -}}
-name: {{ .Release.Name | quote }}
+name: {{ include "holdfast.fullname" . | quote }}
 namespace: {{ .Release.Namespace | quote }}
 labels:
-  app.kubernetes.io/name: holdfast
+  app.kubernetes.io/name: {{ include "holdfast.name" . | quote }}
   app.kubernetes.io/instance: {{ .Release.Name | quote }}
   app.kubernetes.io/managed-by: {{ .Release.Service }}
   helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 
 {{- define "holdfast.selector" -}}
-{ app: {{ .Release.Name | quote }} }
+{ app: {{ include "holdfast.fullname" . | quote }} }
+{{- end }}
+
+{{- /* The pods' service account. Empty for the namespace's default account. */}}
+{{- define "holdfast.account" -}}
+{{- $account := .Values.serviceAccount | default dict }}
+{{- $account.name | default (ternary "" (include "holdfast.fullname" .) (empty $account.create)) }}
+{{- end }}
+
+{{- define "holdfast.port" -}}
+{{ (.Values.service | default dict).port | default 8080 }}
 {{- end }}
 
 {{- /* The arguments of the `holdfast` command. "$" is doubled, because Kubernetes expands $(NAME) in arguments. */}}
@@ -27,8 +37,8 @@ labels:
 {{- end }}
 {{- end }}
 
-{{- /* The request of a probe. Takes the root context and the path. */}}
-{{- define "holdfast.probe" -}}
-{{- $scheme := ternary "HTTP" "HTTPS" (empty (get (index . 0).Values.settings "ingress.tls.certFile")) -}}
-httpGet: { path: {{ index . 1 }}, port: ingress, scheme: {{ $scheme }} }
+{{- /* A probe of the server. Takes the root context, the path, the default timing and the override. */}}
+{{- define "holdfast.serverProbe" -}}
+{{- $scheme := ternary "HTTP" "HTTPS" (empty (get (index . 0).Values.settings "ingress.tls.certFile")) }}
+{{- include "holdfast.probe" (list (dict "path" (index . 1) "port" "ingress" "scheme" $scheme) (index . 2) (index . 3)) }}
 {{- end }}

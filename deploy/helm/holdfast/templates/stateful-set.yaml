@@ -1,18 +1,16 @@
 {{- $cluster := .Values.cluster }}
 {{- /* A cluster uses other claims than a single server, so that neither starts on the volume of the other. */}}
 {{- $volume := ternary "cache" "data" $cluster.enabled }}
-{{- if and .Values.backup.to (not .Values.envSecrets) }}
-{{- fail "`backup.to` requires credentials. Add a Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to `envSecrets`." }}
-{{- end }}
+{{- $name := include "holdfast.fullname" . }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   {{- include "holdfast.metadata" . | nindent 2 }}
 spec:
   {{- /* The name, serviceName, selector and volumeClaimTemplates are immutable. They must match existing installations. */}}
-  serviceName: {{ .Release.Name | quote }}
+  serviceName: {{ quote $name }}
   {{- if $cluster.enabled }}
-  replicas: {{ $cluster.replicas }}
+  replicas: {{ .Values.replicaCount | default $cluster.replicas }}
   # A server that cannot start must not block the others.
   podManagementPolicy: Parallel
   # Gives clients time to reconnect before a rolling update stops the next server.
@@ -31,31 +29,21 @@ spec:
     matchLabels: {{ include "holdfast.selector" . }}
   template:
     metadata:
-      labels:
-        app: {{ .Release.Name | quote }}
-        app.kubernetes.io/name: holdfast
-        app.kubernetes.io/instance: {{ .Release.Name | quote }}
+      {{- $labels := dict "app" $name "app.kubernetes.io/name" (include "holdfast.name" .) "app.kubernetes.io/instance" .Release.Name }}
+      labels: {{ include "holdfast.podLabels" (list $labels .Values.podLabels) }}
       annotations: {{ toJson .Values.podAnnotations }}
     spec:
       # A graceful shutdown takes a few seconds. No data is lost if the server is killed instead.
       terminationGracePeriodSeconds: 60
-      automountServiceAccountToken: false
+      {{- with include "holdfast.account" . }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
+      automountServiceAccountToken: {{ (.Values.serviceAccount | default dict).automount | default false }}
       # Kubernetes would otherwise set variables that start with HOLDFAST_, like the server's settings.
       enableServiceLinks: false
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: { type: RuntimeDefault }
-      {{- with .Values.imagePullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ quote . }}
-        {{- end }}
-      {{- end }}
-      {{- range $field, $value := pick .Values "priorityClassName" "nodeSelector" "tolerations" }}
+      securityContext: {{ include "holdfast.podSecurityContext" (list .Values.podSecurityContext) }}
+      {{- include "holdfast.pullSecrets" . | nindent 6 }}
+      {{- range $field, $value := pick .Values "priorityClassName" "nodeSelector" "tolerations" "affinity" }}
       {{- if $value }}
       {{ $field }}: {{ toJson $value }}
       {{- end }}
@@ -72,7 +60,7 @@ spec:
       {{- end }}
       containers:
         - name: holdfast
-          image: {{ required "Set `image` to the image that you built from tools/package/Dockerfile." .Values.image | quote }}
+          {{- include "holdfast.image" . | nindent 10 }}
           {{- if $cluster.enabled }}
           # With an empty URL, each pod would start as a single server with its own data.
           command:
@@ -111,36 +99,29 @@ spec:
             - { name: cluster, containerPort: {{ $cluster.port }} }
             {{- end }}
           # The first start after an upgrade may migrate the data to a new format. The server may not respond for several minutes.
-          startupProbe:
-            {{ include "holdfast.probe" (list . "/livez") }}
-            periodSeconds: 5
-            failureThreshold: 720
+          startupProbe: {{ include "holdfast.serverProbe" (list . "/livez" (dict "periodSeconds" 5 "failureThreshold" 720) .Values.startupProbe) }}
           # Fails while the server cannot accept work. The pod then receives no traffic but is not restarted.
-          readinessProbe:
-            {{ include "holdfast.probe" (list . "/readyz") }}
-            periodSeconds: 5
-            timeoutSeconds: 5
+          readinessProbe: {{ include "holdfast.serverProbe" (list . "/readyz" (dict "periodSeconds" 5 "timeoutSeconds" 5) .Values.readinessProbe) }}
           # Fails only if a restart would help.
-          livenessProbe:
-            {{ include "holdfast.probe" (list . "/livez") }}
-            periodSeconds: 10
-            timeoutSeconds: 5
-            failureThreshold: 6
+          livenessProbe: {{ include "holdfast.serverProbe" (list . "/livez" (dict "periodSeconds" 10 "timeoutSeconds" 5 "failureThreshold" 6) .Values.livenessProbe) }}
           resources: {{ toJson .Values.resources }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
+          securityContext: {{ include "holdfast.securityContext" (list .Values.securityContext) }}
           volumeMounts:
             - { name: {{ $volume }}, mountPath: /data }
             - { name: tmp, mountPath: /tmp }
             {{- range $index, $name := .Values.fileSecrets }}
             - { name: secret-{{ $index }}, mountPath: /etc/holdfast/{{ $name }} }
             {{- end }}
+            {{- range concat (.Values.volumeMounts | default list) (.Values.extraVolumeMounts | default list) }}
+            - {{ toJson . }}
+            {{- end }}
       volumes:
         - { name: tmp, emptyDir: {} }
         {{- range $index, $name := .Values.fileSecrets }}
         - { name: secret-{{ $index }}, secret: { secretName: {{ quote $name }} } }
+        {{- end }}
+        {{- range concat (.Values.volumes | default list) (.Values.extraVolumes | default list) }}
+        - {{ toJson . }}
         {{- end }}
   volumeClaimTemplates:
     - metadata:

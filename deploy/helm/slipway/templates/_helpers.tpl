@@ -5,11 +5,11 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 
 {{- define "slipway.account" -}}
-{{ .Values.serviceAccount.name | default .Release.Name }}
+{{ .Values.serviceAccount.name | default (include "slipway.fullname" .) }}
 {{- end }}
 
 {{- define "slipway.regionRecord" -}}
-{{ .Release.Name }}-installed-region
+{{ include "slipway.fullname" . }}-installed-region
 {{- end }}
 
 {{- /* Several regions can share a namespace, so the names of the edge's objects include the region. */}}
@@ -34,53 +34,72 @@ labels:
 
 {{- /* The metadata of Slipway's own objects. */}}
 {{- define "slipway.serverMetadata" -}}
-name: {{ .Release.Name | quote }}
+name: {{ include "slipway.fullname" . | quote }}
 namespace: {{ .Release.Namespace | quote }}
 labels:
   {{- include "slipway.labels" . | nindent 2 }}
 {{- end }}
 
+{{- /* The metadata of a pod. Takes the root context, the component's values, and the chart's own labels and annotations. */}}
+{{- define "slipway.podMetadata" -}}
+{{- $shared := (index . 0).Values }}
+{{- $component := index . 1 }}
+{{- $labels := include "slipway.overlay" (list $shared.podLabels $component.podLabels) | fromJson -}}
+labels: {{ include "slipway.podLabels" (list (index . 2) $labels) }}
+annotations: {{ include "slipway.overlay" (list $shared.podAnnotations $component.podAnnotations (index . 3)) }}
+{{- end }}
+
 {{- /* The pod fields that Slipway and the edge share. Takes the root context and the component's values. */}}
 {{- define "slipway.pod" -}}
-{{- $root := index . 0 -}}
+{{- $shared := (index . 0).Values }}
+{{- $component := index . 1 -}}
 # Kubernetes would otherwise set variables such as SLIPWAY_PORT, which collide with Slipway's settings.
 enableServiceLinks: false
-securityContext:
-  runAsNonRoot: true
-  runAsUser: 65532
-  runAsGroup: 65532
-  fsGroup: 65532
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile: { type: RuntimeDefault }
-{{- with $root.Values.imagePullSecrets }}
-imagePullSecrets:
-  {{- range . }}
-  - name: {{ quote . }}
-  {{- end }}
+securityContext: {{ include "slipway.podSecurityContext" (list $shared.podSecurityContext $component.podSecurityContext) }}
+{{ include "slipway.pullSecrets" (index . 0) }}
+{{- with $component.priorityClassName | default $shared.priorityClassName }}
+priorityClassName: {{ quote . }}
 {{- end }}
-{{- range $field, $value := pick (index . 1) "priorityClassName" "nodeSelector" "tolerations" }}
-{{- if $value }}
-{{ $field }}: {{ toJson $value }}
+{{- range $field := list "nodeSelector" "affinity" }}
+{{- with include "slipway.overlay" (list (index $shared $field) (index $component $field)) | fromJson }}
+{{ $field }}: {{ toJson . }}
 {{- end }}
+{{- end }}
+{{- with concat ($shared.tolerations | default list) ($component.tolerations | default list) }}
+tolerations: {{ toJson . }}
 {{- end }}
 {{- end }}
 
 {{- /* The container fields that Slipway and the edge share. Takes the root context and the component's values. */}}
 {{- define "slipway.container" -}}
-image: {{ required "Set `image` to the image that you built from apps/slipway/Dockerfile." (index . 0).Values.image | quote }}
-resources: {{ toJson (index . 1).resources }}
-securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities: { drop: [ALL] }
+{{ include "slipway.image" (index . 0) }}
+securityContext: {{ include "slipway.securityContext" (list (index . 0).Values.securityContext (index . 1).securityContext) }}
+{{- end }}
+
+{{- /* A probe of Slipway's pod. Takes the path, the default timing and the override. */}}
+{{- define "slipway.serverProbe" -}}
+{{ include "slipway.probe" (prepend (rest .) (dict "path" (first .) "port" "control")) }}
+{{- end }}
+
+{{- define "slipway.hasIngress" -}}
+{{ include "slipway.isRouted" (list "ingress" .Values.ingress "hosts" "grpcHosts") }}
+{{- end }}
+
+{{- define "slipway.hasHttpRoute" -}}
+{{ include "slipway.isRouted" (list "httpRoute" .Values.httpRoute "parentRefs") }}
 {{- end }}
 
 {{- /* Slipway's config.json. The first region is the default one, so the regions cannot go through toJson, which sorts keys. */}}
 {{- define "slipway.config" -}}
-{{- $region := pick .Values.region "namespace" "rolloutTimeout" -}}
+{{- $region := pick .Values.region "namespace" "rolloutTimeout" "requests" -}}
+{{- $settings := omit .Values.server.config "kubernetes" }}
+{{- /* Clients never connect to the edge port of Slipway's pod, so URLs must not contain it. */}}
+{{- if and $settings.baseDomain (ne (join "," $settings.baseDomain) "localhost") (not $settings.publicScheme) }}
+{{- $_ := set $settings "publicScheme" (ternary "http" "https" (empty (and (include "slipway.hasIngress" .) .Values.ingress.tls))) }}
+{{- end }}
 {{- if .Values.edge.enabled }}{{ $_ := set $region "edge" .Values.edge.mode }}{{ end -}}
 {
-  {{- range $name, $value := omit .Values.server.config "kubernetes" }}
+  {{- range $name, $value := $settings }}
   {{ toJson $name }}: {{ toJson $value }},
   {{- end }}
   "applications": "images",

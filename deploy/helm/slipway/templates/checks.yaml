@@ -1,4 +1,14 @@
 {{- /* The rules that involve several values. values.schema.json has the rules for single values. */}}
+{{- include "slipway.checkConventions" . }}
+{{- if or (gt (.Values.replicaCount | default 1 | int) 1) (.Values.autoscaling | default dict).enabled }}
+{{- fail "Slipway runs as one pod, so `replicaCount` must be 1 and `autoscaling.enabled` must be false. To serve more traffic, raise `edge.replicas`." }}
+{{- end }}
+{{- if eq (toJson .Values.serviceAccount.automount) "false" }}
+{{- fail "`serviceAccount.automount` must be true, because Slipway uses the Kubernetes API." }}
+{{- end }}
+{{- if and (include "slipway.isRouted" (list "server.ingress" .Values.server.ingress "hosts")) (not .Values.server.enabled) }}
+{{- fail "`server.ingress` routes to Slipway's pod. Set `server.enabled` to true, or `server.ingress.enabled` to false." }}
+{{- end }}
 {{- if eq .Values.region.namespace .Release.Namespace }}
 {{- fail "`region.namespace` must differ from the release's namespace, so that applications cannot use Slipway's Secrets and service account. Install with --namespace slipway." }}
 {{- end }}
@@ -8,10 +18,7 @@
 {{- if regexMatch "://[^:]+:.*@" (.Values.server.config.database | default "") }}
 {{- fail "`server.config.database` is stored in a ConfigMap, so it must not contain a password. Use ?password-file=/etc/slipway-secret/NAME." }}
 {{- end }}
-{{- if and .Values.httpRoute.hostnames (not .Values.httpRoute.parentRefs) }}
-{{- fail "`httpRoute.hostnames` requires a Gateway. Set `httpRoute.parentRefs`." }}
-{{- end }}
-{{- if or .Values.ingress.hosts .Values.ingress.grpcHosts .Values.httpRoute.parentRefs }}
+{{- if or (include "slipway.hasIngress" .) (include "slipway.hasHttpRoute" .) }}
 {{- if not .Values.edge.enabled }}
 {{- fail "`ingress` and `httpRoute` route to the edge replicas. Set `edge.enabled` to true." }}
 {{- end }}

@@ -41,10 +41,8 @@ spec:
       {{- $selector | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- $selector | nindent 8 }}
-        app.kubernetes.io/instance: {{ .Release.Name | quote }}
-      annotations: {{ toJson .Values.edge.podAnnotations }}
+      {{- $labels := set (fromYaml $selector) "app.kubernetes.io/instance" .Release.Name }}
+      {{- include "slipway.podMetadata" (list . .Values.edge $labels dict) | nindent 6 }}
     spec:
       serviceAccountName: {{ $name }}
       # After the shutdown delay, a replica allows 30 seconds for in-flight requests.
@@ -66,6 +64,7 @@ spec:
       containers:
         - name: edge
           {{- include "slipway.container" (list . .Values.edge) | nindent 10 }}
+          resources: {{ toJson .Values.edge.resources }}
           args:
             - edge
             - --region={{ .Values.region.name }}
@@ -73,6 +72,9 @@ spec:
             - --shutdown-delay={{ .Values.edge.shutdownDelaySeconds }}
             {{- with .Values.edge.trustProxies }}
             - {{ printf "--trust-proxies=%s" (join "," .) | quote }}
+            {{- end }}
+            {{- with .Values.edge.trustHeaders }}
+            - {{ printf "--trust-headers=%s" (join "," .) | quote }}
             {{- end }}
           ports:
             - { name: web, containerPort: 8000 }
@@ -106,7 +108,11 @@ apiVersion: v1
 kind: Service
 metadata:
   {{- $metadata | nindent 2 }}
+  {{- with (.Values.edge.service | default dict).annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 spec:
+  {{- include "slipway.serviceType" .Values.edge.service | nindent 2 }}
   selector:
     {{- $selector | nindent 4 }}
   ports:

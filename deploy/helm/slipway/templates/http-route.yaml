@@ -1,4 +1,4 @@
-{{- if .Values.httpRoute.parentRefs }}
+{{- if include "slipway.hasHttpRoute" . }}
 {{- $name := include "slipway.edge" . }}
 apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute
@@ -11,10 +11,16 @@ spec:
   hostnames: {{ toJson . }}
   {{- end }}
   rules:
-    # A GRPCRoute cannot share its host names with an HTTPRoute, so this rule selects gRPC calls by their content type.
-    - matches:
-        - headers: [{ name: content-type, value: application/grpc }]
-        - headers: [{ name: content-type, value: application/grpc+proto }]
-      backendRefs: [{ name: {{ $name }}-grpc, port: 80 }]
-    - backendRefs: [{ name: {{ $name }}, port: 80 }]
+    {{- range $rule := .Values.httpRoute.rules | default (list dict) }}
+    {{- /* A GRPCRoute cannot share its host names with an HTTPRoute, so a copy of the rule selects gRPC calls by content type. */}}
+    {{- $matches := list }}
+    {{- range $match := $rule.matches | default (list dict) }}
+    {{- range list "application/grpc" "application/grpc+proto" }}
+    {{- $headers := append ($match.headers | default list) (dict "name" "content-type" "value" .) }}
+    {{- $matches = append $matches (set (deepCopy $match) "headers" $headers) }}
+    {{- end }}
+    {{- end }}
+    - {{ include "slipway.overlay" (list $rule (dict "matches" $matches "backendRefs" (list (dict "name" (print $name "-grpc") "port" 80)))) }}
+    - {{ include "slipway.overlay" (list $rule (dict "backendRefs" (list (dict "name" $name "port" 80)))) }}
+    {{- end }}
 {{- end }}

@@ -1,6 +1,6 @@
 {{- $ingress := .Values.ingress }}
 {{- range $suffix, $hosts := dict "" $ingress.hosts "-grpc" $ingress.grpcHosts }}
-{{- if $hosts }}
+{{- if and $hosts (include "slipway.hasIngress" $) }}
 {{- $name := print (include "slipway.edge" $) $suffix }}
 {{- $annotations := deepCopy $ingress.annotations }}
 {{- if $suffix }}
@@ -14,18 +14,6 @@ metadata:
   {{- include "slipway.regionMetadata" (list $ $name) | nindent 2 }}
   annotations: {{ toJson $annotations }}
 spec:
-  {{- with $ingress.className }}
-  ingressClassName: {{ quote . }}
-  {{- end }}
-  {{- with $ingress.tls }}
-  tls: {{ toJson . }}
-  {{- end }}
-  rules:
-    {{- range $hosts }}
-    - host: {{ quote . }}
-      http:
-        paths:
-          - { path: /, pathType: Prefix, backend: { service: { name: {{ $name }}, port: { number: 80 } } } }
-    {{- end }}
+  {{- include "slipway.ingressSpec" (list $ingress $hosts $name 80) | nindent 2 }}
 {{- end }}
 {{- end }}

@@ -1,5 +1,10 @@
 {{- $name := printf "slipway-region-%s" .Values.region.name }}
 {{- if .Values.region.createNamespace }}
+{{- /* Helm rejects an existing object that the release does not own, so skip such a namespace. The lookup is empty without a cluster. */}}
+{{- $existing := lookup "v1" "Namespace" "" .Values.region.namespace }}
+{{- $owner := dig "metadata" "annotations" dict $existing }}
+{{- $isOwn := and (eq (get $owner "meta.helm.sh/release-name") .Release.Name) (eq (get $owner "meta.helm.sh/release-namespace") .Release.Namespace) }}
+{{- if or (not $existing) $isOwn }}
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -7,6 +12,8 @@ metadata:
   annotations:
     # Deleting the namespace would delete the applications and their volumes.
     helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+{{- end }}
 {{- end }}
 {{- if .Values.serviceAccount.create }}
 ---
@@ -34,6 +41,8 @@ rules:
   - { apiGroups: [""], resources: [secrets, configmaps, serviceaccounts, persistentvolumeclaims], verbs: [get] }
   # Used to report the result of a failed probe, and to detect every eviction of a release command.
   - { apiGroups: [""], resources: [events], verbs: [list] }
+  # Used to omit the default resource requests if the namespace has its own.
+  - { apiGroups: [""], resources: [limitranges], verbs: [list] }
   # Used by `slipway logs` and `slipway run`.
   - { apiGroups: [""], resources: [pods/log], verbs: [get] }
   - { apiGroups: [""], resources: [pods/attach], verbs: [get, create] }

@@ -22,6 +22,7 @@ test("the schema of the chart lists the server's current settings", () => {
 test("the chart rejects typos, inline secrets and incomplete values", { skip }, async () => {
   for (const [values, message] of [
     [{ image: "" }, /Set `image`/],
+    [{ replicaCount: 1, cluster: { enabled: true } }, /at least two servers/],
     [{ replicas: 3 }, /'replicas' not allowed/],
     [{ cluster: { enable: true } }, /'enable' not allowed/],
     [{ cluster: { enabled: true, replicas: 1 } }, /cluster\/replicas/],

@@ -21,6 +21,7 @@ describe("the commands for a canary", () => {
     await world.advance("20s");
     await until(() => output.includes(`slipway canary abort ${id}`));
     assert.match(output, /Not enough data\. The canary has received 9 of the 100 required requests/);
+    assert.match(output, /If nothing changes within .*, the canary is rolled back\./);
     cli.isTerminal = true;
     assert.match((await cli.run("status")).output, new RegExp(`Canaries\n  ${id}: Not enough data`));
     assert.match((await cli.run("status", "shop")).output, new RegExp(`rollout +${id}: Not enough data`));
@@ -31,6 +32,44 @@ describe("the commands for a canary", () => {
     await own.serve(1, { errors: { fra: 100 } });
     assert.equal(await exit, 1);
     assert.match(output, /failed: The canary was rolled back[^]*canary +509 requests, 19.6% server errors/);
+  });
+
+  it("print the plan, and never drop a release silently", async () => {
+    await using cli = await CommandHarness.open();
+    const { world } = cli.api;
+    const own = new CanaryWorld(world);
+    const live = await own.deployFirst();
+    const release = () => world.deploy({ tree: { digest: "sha256:release" } });
+    const first = await release();
+    assert.match((await cli.run("env", "set", "KEY=b")).output, new RegExp(`redeploy ${first}`));
+    const rejected = await cli.run("redeploy", "shop");
+    assert.deepEqual([rejected.code, own.split?.deployment], [2, first]);
+    assert.match(rejected.errors, new RegExp(`redeploy ${first}[^]*redeploy ${live}`));
+    const { output } = await cli.run("redeploy", first, "--detach");
+    assert.match(
+      output,
+      new RegExp(`live +${live}\\n +will be live +shop-\\w+\\n +replaces +deployment ${first}`),
+    );
+    await world.advance("10s");
+    for (const command of [
+      "rollback",
+      `rollback --to ${live}`,
+      `promote ${live}`,
+      "canary abort ID",
+      "cancel ID",
+      "stop",
+    ]) {
+      const id = await release();
+      const ended = await cli.run(...command.replace("ID", id).split(" "));
+      assert.match(
+        ended.output,
+        new RegExp(`live +${live}.*\\n +will be live +no change\\n +abandoned +deployment ${id}\\n$`),
+        command,
+      );
+      assert.doesNotMatch(ended.output, /Nothing was changed/);
+      await world.advance("10s");
+      assert.deepEqual([ended.code, own.live, own.split], [0, live, undefined], command);
+    }
   });
 
   it("act on the named rollout, report the outcome and write audit entries", async () => {

@@ -1,8 +1,10 @@
 import { shownLine } from "@holdfast/ui/text";
 import type { Command } from "commander";
 
+import type { Planned } from "../../model/environment-plan.ts";
 import type { CanaryResult } from "../../operations/canaries.ts";
 import type { CanaryAction } from "../../operations/canary-view.ts";
+import { planLines } from "../../text/plan-report.ts";
 import type { Runner } from "../runner.ts";
 
 export const SKIP_CANARY = [
@@ -39,7 +41,8 @@ export function addCanary(program: Command, run: Runner): void {
   }
 }
 
-function resultText(action: CanaryAction, { outcome, canary }: CanaryResult): string {
+function resultText(action: CanaryAction, { outcome, canary, plan }: Planned<CanaryResult>): string {
   const summary = `${outcome === "unchanged" ? "Nothing was changed. " : ""}${shownLine(canary.summary)}`;
-  return action === "promote" ? `${summary}\n${canary.deployment} is live.` : summary;
+  const live = action === "promote" ? [`${canary.deployment} is live.`] : [];
+  return [summary, ...live, ...planLines(plan)].join("\n");
 }

@@ -29,7 +29,7 @@ export function addEdge(program: Command, run: Runner): void {
     .command("edge")
     .summary("run an edge replica in a Kubernetes region")
     .description(
-      "Run a stateless replica of the edge proxy in a Kubernetes region. Of the server options, it uses --host (default: 0.0.0.0), --edge-port and --trust-proxies.",
+      "Run a stateless replica of the edge proxy in a Kubernetes region. Of the server options, it uses --host (default: 0.0.0.0), --edge-port, --trust-proxies and --trust-headers.",
     )
     .requiredOption("--region <name>", "name of the region in Slipway's configuration")
     .option("--namespace <name>", "namespace of the region; default: the pod's namespace")
@@ -75,6 +75,7 @@ function replicaOptionsOf(command: CommandContext): EdgeReplicaOptions {
     },
     host: edge.host,
     trustedProxies: edge.trustedProxies,
+    trustedHeaders: edge.trustedHeaders,
     port: wholeNumber("--edge-port", String(edgePort), 1, PORT_MAX),
     adminPort: wholeNumber("--admin-port", options.adminPort, 1, PORT_MAX),
     shutdownDelayMs: 1_000 * wholeNumber("--shutdown-delay", options.shutdownDelay, 0, DELAY_S_MAX),

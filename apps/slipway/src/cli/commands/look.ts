@@ -84,10 +84,14 @@ async function showAll(context: CommandContext): Promise<void> {
     ...regions.flatMap(({ name, edge }) => (edge?.problem === undefined ? [] : `${name}: ${edge.problem}.`)),
     ...projects.flatMap(({ environments }) => environments.flatMap((each) => each.notes ?? [])),
   ]);
+  const files = projects.flatMap(({ environments }) =>
+    environments.flatMap((each) => each.filesWarning ?? []),
+  );
   // Piped output is JSON, for backward compatibility.
   if (options.json === true || !caller.terminal.screen.isTerminal) {
     const regionNotes = notes.size === 0 ? undefined : [...notes];
-    context.print(JSON.stringify({ ...status, backups, regionNotes }, null, 2));
+    const filesWarnings = files.length === 0 ? undefined : files;
+    context.print(JSON.stringify({ ...status, backups, regionNotes, filesWarnings }, null, 2));
     return;
   }
   const now = Date.now();
@@ -112,6 +116,7 @@ async function showAll(context: CommandContext): Promise<void> {
   if (problems.length > 0) context.print(`\nCertificates\n${problems.join("\n")}`);
   if (notes.size > 0)
     context.print(`\nRegions\n${[...notes].map((note) => `  ${shownLine(note)}`).join("\n")}`);
+  if (files.length > 0) context.print(`\nFiles\n${files.map((text) => `  ${shownLine(text)}`).join("\n")}`);
   const open = await client.deployments({ status: UNDER_WAY });
   const canaries = open.flatMap(({ id, canary }) => {
     const progress = canaryProgress(canary);
@@ -163,8 +168,11 @@ async function showOne(context: CommandContext, word: string, env: string | unde
     now: Date.now(),
     url,
     rollout: target.kind === "environment" ? target.canary : undefined,
+    plan: target.kind === "environment" ? target.plan : undefined,
   };
-  context.answer({ ...detail, url }, () => describeDeployment(detail, facts, context.caller.terminal.style));
+  context.answer({ ...detail, url, plan: facts.plan }, () =>
+    describeDeployment(detail, facts, context.caller.terminal.style),
+  );
   return ExitCode.ok;
 }
 

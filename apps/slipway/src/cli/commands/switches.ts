@@ -3,14 +3,16 @@ import type { Command } from "commander";
 
 import type { Activation } from "../../database/activate.ts";
 import { UNDER_WAY } from "../../model/deployment-status.ts";
+import type { Planned } from "../../model/environment-plan.ts";
 import type { RequestView } from "../../operations/request-views.ts";
 import { UsageError } from "../../platform/config.ts";
 import { environmentFlag } from "../../text/deployment-report.ts";
+import { planLines } from "../../text/plan-report.ts";
 import { requestText } from "../../text/waiting.ts";
 import type { CommandContext } from "../command-context.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Runner } from "../runner.ts";
-import { findPlace, findTarget, sayWhatComesFirst } from "../target.ts";
+import { findPlace, findTarget, sayWhatComesFirst, withPlan, type Target } from "../target.ts";
 import { answerBegun, watchDeployment } from "../watch-deployment.ts";
 import { SKIP_CANARY } from "./canary.ts";
 
@@ -50,9 +52,13 @@ export function addSwitches(program: Command, run: Runner): void {
     .action(
       run(async (context, word: string | undefined) => {
         const { deployment, request } = await toCancel(context, word);
-        await context.client.cancel(deployment);
+        const plan = await withPlan(context, { kind: "deployment", id: deployment }, () =>
+          context.client.cancel(deployment),
+        );
         const text = request === undefined ? deployment : `The ${requestText(request)}`;
-        context.answer({ deployment, status: "cancelled" }, () => `${text} was cancelled.`);
+        context.answer({ deployment, status: "cancelled", plan }, () =>
+          [`${text} was cancelled.`, ...planLines(plan)].join("\n"),
+        );
       }),
     );
   program
@@ -73,14 +79,29 @@ export function addSwitches(program: Command, run: Runner): void {
           options: PlaceOptions & { readonly detach?: boolean; readonly skipCanary?: true },
         ) => {
           const target = await findTarget(context, word, options.env);
-          const earlier = target.kind === "deployment" ? target.id : (target.live ?? target.latest);
-          if (earlier === undefined) throw new UsageError("The environment has no deployments yet.");
-          const begun = await context.client.redeploy(earlier, options.skipCanary && { skipCanary: true });
+          const begun = await context.client.redeploy(sourceToRedeploy(context, target), {
+            key: crypto.randomUUID(),
+            ...(options.skipCanary && { skipCanary: true }),
+          });
           return options.detach === true ? answerBegun(context, begun) : watchDeployment(context, begun);
         },
       ),
     );
   addStopAndWake(program, run);
+}
+
+/** If a release or a rollback is in flight, a project name does not determine which source the user wants. */
+function sourceToRedeploy(context: CommandContext, target: Target): string {
+  if (target.kind === "deployment") return target.id;
+  const { live, latest, competingSource: next } = target;
+  const source = live ?? latest;
+  if (source === undefined) throw new UsageError("The environment has no deployments yet.");
+  if (next === undefined) return source;
+  throw new UsageError(
+    `${next} is about to replace the live version ${source}. Specify which one to redeploy.\n` +
+      `To continue with ${next}: ${context.command(`redeploy ${next}`)}\n` +
+      `To abandon it: ${context.command(`redeploy ${source}`)}`,
+  );
 }
 
 function addRollback(program: Command, run: Runner): void {
@@ -89,7 +110,7 @@ function addRollback(program: Command, run: Runner): void {
     .argument("[project]", "project name; optional if there is only one project")
     .summary("roll back to the previous deployment")
     .description(
-      "Switch traffic back to the previous deployment. A deployment that starts after this command goes live as usual.",
+      "Switch traffic back to the previous deployment. During a canary, end the canary and keep the live version instead. A deployment that starts after this command goes live as usual.",
     )
     .option(...ENV)
     .option("--to <deployment>", "roll back to this deployment instead")
@@ -101,11 +122,13 @@ function addRollback(program: Command, run: Runner): void {
           word: string | undefined,
           options: PlaceOptions & ReasonOptions & { readonly to?: string },
         ) => {
-          const { place, live } = await findPlace(context, word, options.env);
+          const { place, live, plan } = await findPlace(context, word, options.env);
           await sayWhatComesFirst(context, { kind: "environment", place, live });
           const { to, reason } = options;
           const made = await context.client.rollBack(place, {
             ...(live === undefined ? {} : { seen: live }),
+            // An older server has no plan, and rejects the field.
+            ...(plan === undefined ? {} : { seenCanary: plan.canary ?? null }),
             ...(to === undefined ? {} : { to }),
             ...(reason === undefined ? {} : { reason }),
           });
@@ -125,18 +148,20 @@ function addStopAndWake(program: Command, run: Runner): void {
       run(async (context, word: string | undefined, { env }: PlaceOptions) => {
         const target = await findTarget(context, word, env);
         await sayWhatComesFirst(context, target);
-        if (target.kind === "deployment") await context.client.stopDeployment(target.id);
-        else await context.client.stop(target.place);
+        const plan = await withPlan(context, target, () =>
+          target.kind === "deployment"
+            ? context.client.stopDeployment(target.id)
+            : context.client.stop(target.place),
+        );
         const name = target.kind === "deployment" ? target.id : target.place.project;
         const flag = target.kind === "deployment" ? "" : environmentFlag(target.place.environment);
         const subject =
           target.kind === "deployment" || flag === "" ? name : `${name} (${target.place.environment})`;
         const isEmpty = target.kind === "environment" && target.live === undefined;
-        context.answer({ stopped: name }, () =>
-          isEmpty
-            ? `${subject} has no live deployment.`
-            : `${subject} has stopped. To start it again: ${context.command(`wake ${name}${flag}`)}`,
-        );
+        const text = isEmpty
+          ? `${subject} has no live deployment.`
+          : `${subject} has stopped. To start it again: ${context.command(`wake ${name}${flag}`)}`;
+        context.answer({ stopped: name, plan }, () => [text, ...planLines(plan)].join("\n"));
       }),
     );
   program
@@ -153,7 +178,7 @@ function addStopAndWake(program: Command, run: Runner): void {
             ? await context.client.wakeDeployment(target.id)
             : await context.client.wake(target.place);
         if (made.outcome === "superseded") return answerSwitch(context, made);
-        context.answer(made, () => `${made.to} is running.`);
+        context.answer(made, () => [`${made.to} is running.`, ...planLines(made.plan)].join("\n"));
         return ExitCode.ok;
       }),
     );
@@ -171,8 +196,8 @@ async function printStart({ client, caller }: CommandContext, deployment: string
   for (const line of visit.note.split("\n")) caller.printError(shownLine(line));
 }
 
-async function answerSwitch(context: CommandContext, made: Activation): Promise<ExitCode> {
-  const { outcome, from, to } = made;
+async function answerSwitch(context: CommandContext, made: Planned<Activation>): Promise<ExitCode> {
+  const { outcome, from, to, plan } = made;
   // The traffic switch has already succeeded, so ignore errors in this follow-up request and still print the result.
   if (outcome === "switch") await printStart(context, to).catch(() => undefined);
   const instead = from === undefined ? "" : `, in place of ${from}`;
@@ -181,7 +206,9 @@ async function answerSwitch(context: CommandContext, made: Activation): Promise<
     superseded: `A later request has taken effect instead. The live version is ${to}.`,
     confirm: `${to} is live. The rollback no longer prevents newer deployments from going live.`,
   };
-  context.answer(made, () => text[outcome] ?? `Nothing was changed: ${to} is already live.`);
+  const unchanged =
+    (plan?.abandoned.length ?? 0) > 0 ? `${to} stays live.` : `Nothing was changed: ${to} is already live.`;
+  context.answer(made, () => [text[outcome] ?? unchanged, ...planLines(plan)].join("\n"));
   return outcome === "superseded" ? ExitCode.overtaken : ExitCode.ok;
 }
 

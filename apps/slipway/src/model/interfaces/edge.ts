@@ -29,6 +29,8 @@ export interface EdgeCanary {
   readonly step: string;
   /** The canary's share of each region's requests, from 0 to 100, by region name. A missing region has a share of 0. */
   readonly percent: Readonly<Record<string, number>>;
+  /** True if a client without cookies is sent to a random region instead of the region that its address selects. */
+  readonly spreadsRegions?: true;
 }
 
 /** The edge proxy's response for a host name. */

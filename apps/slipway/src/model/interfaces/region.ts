@@ -60,7 +60,15 @@ export interface InstanceSpec {
      */
     readonly hasLegacyPatch?: boolean;
     readonly discovery?: Discovery;
+    /** See `Plan.defaultRequests`. */
+    readonly defaultRequests?: Readonly<Record<string, ResourceRequests>>;
   };
+}
+
+/** The resource requests of a container, as Kubernetes quantities. */
+export interface ResourceRequests {
+  readonly cpu?: string;
+  readonly memory?: string;
 }
 
 /** The fields that determine a deployment's directory. */
@@ -83,6 +91,17 @@ export interface DesiredInstances {
    * deployment's instance count. A local region transfers the live deployment's files to the next version.
    */
   readonly live?: Readonly<Record<string, string>>;
+  /** The deployments that receive a share of the traffic as canaries. A local region passes on the files that they write. */
+  readonly canaries?: readonly string[];
+}
+
+/** A set of files that a version wrote to its working directory, and that could not be passed on. */
+export interface SetAsideFiles {
+  readonly deployment: string;
+  /** The time at which the files were set aside, in epoch milliseconds. */
+  readonly at: number;
+  /** The directory on Slipway's machine that holds the files. */
+  readonly directory: string;
 }
 
 /** The programs that a version would run in a region. */
@@ -208,6 +227,8 @@ export interface Region {
    * region's process is shutting down.
    */
   whenHealthy(deployment: string, signal: AbortSignal, isDispensable?: () => boolean): Promise<Address>;
+  /** Returns the requests for a new deployment that specifies none. Never rejects. */
+  defaultRequests?(): Promise<ResourceRequests>;
   /** Whether a running deployment has too few instances to take over from the live one. `whenHealthy` then scales it up. */
   lacksCapacity?(deployment: string): boolean;
   /** Returns the readiness of a live deployment's worker whose patch defines readiness. */
@@ -265,6 +286,18 @@ export interface Region {
    * container would not see them.
    */
   filesInFolder(deployment: string, environment: string): Promise<readonly string[]>;
+  /** Returns the paths that both deployments have written in their working directories. */
+  conflictingFiles?(one: string, other: string): Promise<readonly string[]>;
+  /** Returns the paths that other versions have written in their working directories, and that the deployment has not received. */
+  filesElsewhere?(deployment: string, environment: string): Promise<readonly string[]>;
+  /** Lists the environment's files that were set aside, oldest first. Cheap enough for every status request. */
+  setAsideFiles?(environment: string): readonly SetAsideFiles[];
+  /** Returns the volumes with files that are no longer mounted if the declared volumes change from `before` to `after`. */
+  removedVolumes?(
+    environment: string,
+    before: readonly string[],
+    after: readonly string[],
+  ): Promise<readonly string[]>;
   /** Stops all instances. With `keep`, leaves them running for the next Slipway process. A cluster always keeps them. */
   close(options?: { readonly keep?: boolean }): Promise<void>;
 }

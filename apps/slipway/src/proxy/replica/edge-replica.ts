@@ -32,7 +32,10 @@ const LAST_SAMPLES_MS = 3_000;
 /** How long requests in flight delay the deletion of a deployment that has been removed from the routes, in milliseconds. */
 const LAST_REQUESTS_MS = 10_000;
 
-export interface EdgeReplicaOptions extends Pick<FrontSettings, "host" | "port" | "trustedProxies"> {
+export interface EdgeReplicaOptions extends Pick<
+  FrontSettings,
+  "host" | "port" | "trustedProxies" | "trustedHeaders"
+> {
   readonly cluster: Pick<ClusterSettings, "name" | "namespace" | "kubeconfig" | "context">;
   readonly adminPort: number;
   /** How long the replica accepts connections after it has stopped being ready, in milliseconds. */
@@ -66,7 +69,7 @@ export class EdgeReplica implements AdminTarget {
   #problem: string | undefined = undefined;
 
   constructor(options: EdgeReplicaOptions) {
-    const { cluster, host, trustedProxies, environment, log } = options;
+    const { cluster, host, trustedProxies, trustedHeaders, environment, log } = options;
     this.region = cluster.name;
     this.#options = options;
     this.#api = new ClusterApi(new AccessSource(cluster, environment, log), this.#closing.signal);
@@ -77,7 +80,7 @@ export class EdgeReplica implements AdminTarget {
       onRoutes: (routes, previous) => this.#route(routes, previous),
     });
     this.#front = new PublicServer(log, host);
-    this.#edge = new EdgeServer([this.#view], this.#front, { host, trustedProxies });
+    this.#edge = new EdgeServer([this.#view], this.#front, { host, trustedProxies, trustedHeaders });
     this.#edge.onWanted((name, deployment) => this.#wanted.set(deployment, name));
     this.#drains = new RemoteDrains(this.#edge);
     this.#outbox = new SampleOutbox(() => this.#edge.takeSamples());

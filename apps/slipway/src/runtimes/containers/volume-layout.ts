@@ -58,6 +58,17 @@ export class VolumeLayout {
     return parent === undefined ? undefined : this.#filesAt(parent, path);
   }
 
+  /** Returns the mounted volumes that have files, and of which an image with the `declared` volumes would mount no part. */
+  async removedBy(declared: readonly string[]): Promise<readonly string[]> {
+    const next = declared.map((path) => posix.resolve("/", path));
+    const removed: string[] = [];
+    for (const path of await this.mounts()) {
+      if (next.some((each) => each === path || isWithin(each, path) || isWithin(path, each))) continue;
+      if (await hasFile(`${this.folderOf(path)}/.`)) removed.push(path);
+    }
+    return removed;
+  }
+
   /** Returns one warning for each directory with files that the image will not see. */
   async warnings(): Promise<readonly string[]> {
     const mounts = await this.mounts();

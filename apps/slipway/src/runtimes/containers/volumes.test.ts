@@ -154,6 +154,14 @@ describe("volumes", { skip: needsPosix("file owners and modes") }, () => {
     assert.match(warnings.join(), /could not check whether the volume \/long .*timeout.*"\/b\/new"/);
   });
 
+  it("with files count as removed only if the next image mounts no part of them", async () => {
+    const { files } = open({ "volumes/%2Fshop%2Fdb/orders": "7", "volumes/%2Fold/orders": "1" });
+    const layout = new VolumeLayout(files, ["/shop/db/", "/empty"]);
+    for (const next of ["/shop/db", "/shop", "/shop/db/data"])
+      assert.deepEqual(await layout.removedBy([next]), []);
+    for (const next of [[], ["/shop/db2"]]) assert.deepEqual(await layout.removedBy(next), ["/shop/db"]);
+  });
+
   it("do not follow symlinks in a parent volume", async () => {
     const { files, mount } = open({ "volumes/%2Fshop/notes": "", "outside/data/file": "" });
     symlinkSync(join(files, "outside"), join(files, "volumes/%2Fshop/link"));

@@ -4,6 +4,7 @@ import { homedir } from "node:os";
 import { resolve } from "node:path";
 
 import { closestName } from "../../model/closest-name.ts";
+import type { ResourceRequests } from "../../model/interfaces/region.ts";
 
 export interface ClusterSettings {
   /** The region's name. */
@@ -17,9 +18,15 @@ export interface ClusterSettings {
   readonly rolloutTimeout?: number;
   /** Set if the region has edge replicas. With "both", Slipway's own edge proxy also serves the region's pods. */
   readonly edge?: "replicated" | "both";
+  /** Replaces the default resource requests of new deployments. An empty object disables them. */
+  readonly requests?: ResourceRequests;
 }
 
-const KEYS = ["namespace", "kubeconfig", "context", "rolloutTimeout", "edge"];
+const KEYS = ["namespace", "kubeconfig", "context", "rolloutTimeout", "edge", "requests"];
+const QUANTITIES = new Map([
+  ["cpu", /^(?:\d+m|\d+(?:\.\d{1,3})?)$/],
+  ["memory", /^\d+(?:\.\d+)?(?:[kMGT]|[KMGT]i)$/],
+]);
 export const REGION_NAME = /^[a-z][a-z0-9-]{0,30}$/;
 export const NAMESPACE = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 const ROLLOUT_S_MAX = 86_400;
@@ -47,7 +54,7 @@ export function readClusters(value: unknown, from: string): readonly ClusterSett
       const known = closestName(other, KEYS) ?? KEYS.join(", ");
       throw fault(`unknown setting ${JSON.stringify(other)}. Expected: ${known}`);
     }
-    const { namespace, kubeconfig, context, rolloutTimeout: seconds, edge } = given;
+    const { namespace, kubeconfig, context, rolloutTimeout: seconds, edge, requests } = given;
     if (typeof namespace !== "string" || !NAMESPACE.test(namespace))
       throw fault('"namespace" is required and must consist of lowercase letters, digits and hyphens');
     if (kubeconfig !== undefined && (typeof kubeconfig !== "string" || !/^.+$/.test(kubeconfig)))
@@ -58,6 +65,10 @@ export function readClusters(value: unknown, from: string): readonly ClusterSett
       throw fault(`"rolloutTimeout" must be from 1 to ${ROLLOUT_S_MAX} seconds`);
     if (edge !== undefined && edge !== "replicated" && edge !== "both")
       throw fault('"edge" must be "replicated" or "both"');
+    if (requests !== undefined && !isRequests(requests))
+      throw fault(
+        '"requests" must have the form { "cpu": "100m", "memory": "128Mi" }, in which both are optional',
+      );
     return {
       name,
       namespace,
@@ -67,6 +78,7 @@ export function readClusters(value: unknown, from: string): readonly ClusterSett
       ...(context === undefined ? {} : { context }),
       ...(seconds === undefined ? {} : { rolloutTimeout: seconds }),
       ...(edge === undefined ? {} : { edge }),
+      ...(requests === undefined ? {} : { requests }),
     };
   });
 }
@@ -74,6 +86,15 @@ export function readClusters(value: unknown, from: string): readonly ClusterSett
 /** Serializes the settings in the format of the flag and the environment variable. */
 export function clustersText(clusters: readonly ClusterSettings[]): string {
   return JSON.stringify(Object.fromEntries(clusters.map(({ name, ...others }) => [name, others])));
+}
+
+function isRequests(value: unknown): value is ResourceRequests {
+  return (
+    isObject(value) &&
+    Object.entries(value).every(
+      ([name, text]) => typeof text === "string" && QUANTITIES.get(name)?.test(text) === true,
+    )
+  );
 }
 
 function isObject(value: unknown): value is Readonly<Record<string, unknown>> {

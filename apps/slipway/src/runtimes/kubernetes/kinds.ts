@@ -25,7 +25,12 @@ export const GRANTED_KINDS = {
 } as const;
 export type GrantedKind = keyof typeof GRANTED_KINDS;
 
-const RESOURCES = { ...KINDS, ...GRANTED_KINDS, Service: ["v1", "services"] } as const;
+const RESOURCES = {
+  ...KINDS,
+  ...GRANTED_KINDS,
+  Service: ["v1", "services"],
+  LimitRange: ["v1", "limitranges"],
+} as const;
 export type AnyKind = keyof typeof RESOURCES;
 
 export const FIELD_MANAGER = "slipway";

@@ -3,7 +3,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import type { Images } from "../../model/interfaces/images.ts";
 import type {
   Address,
   CheckRequest,
@@ -12,6 +11,7 @@ import type {
   Instance,
   InstanceSpec,
   Region,
+  ResourceRequests,
   RunningCommand,
   VersionSpec,
   WorkerReadiness,
@@ -24,7 +24,7 @@ import { GRACE_MS } from "../local/open-regions.ts";
 import { AccessSource } from "./access.ts";
 import { Capacity } from "./capacity.ts";
 import { ClusterApi } from "./cluster-api.ts";
-import type { ClusterSettings } from "./cluster-settings.ts";
+import { defaultRequestsIn } from "./default-requests.ts";
 import { dryRun } from "./dry-run.ts";
 import { ReplicatedEdge } from "./edge/replicated-edge.ts";
 import { failureOfJob } from "./interruptions.ts";
@@ -40,6 +40,7 @@ import { notesOfPods } from "./pod-notes.ts";
 import { Patience, waitOfCommand, waitOfInstances, type Wait } from "./progress.ts";
 import { exitReason, lastExitOf, releaseReason } from "./reasons.ts";
 import { Reconciler } from "./reconciler.ts";
+import type { RegionSettings } from "./region-settings.ts";
 import { Releases } from "./releases.ts";
 import { rolloutTermsOf } from "./rollout-terms.ts";
 import { WorkerReadinessTracker } from "./worker-readiness.ts";
@@ -56,19 +57,9 @@ const LAST_LINES_MS = 5_000;
 /** The maximum number of pods per program that `list` reports before they exist. `minReplicas` itself has no limit. */
 const MISSING_PODS_MAX = 100;
 
-export interface KubernetesRegionOptions extends Omit<ClusterSettings, "name"> {
-  /** See `Site`. */
-  readonly identity: string;
-  readonly images: Images;
-  /** The file that stores the region's `Memory`. */
-  readonly memory: string;
-  readonly logPath: (name: string, deployment: string) => string;
-  /** Slipway's own environment variables, for a kubeconfig's `exec` plugin. */
-  readonly environment: Readonly<Record<string, string | undefined>>;
-  readonly healthTimeoutMs: number;
+export interface KubernetesRegionOptions extends RegionSettings {
   /** The other Kubernetes regions. A worker waits until the previous version's workers have exited in all of them. */
   readonly peers?: () => readonly KubernetesRegion[];
-  readonly onWarning: (message: string) => void;
 }
 
 /** A region backed by a cluster namespace. Each program is a Kubernetes Deployment, and each instance is a pod. */
@@ -191,6 +182,10 @@ export class KubernetesRegion implements Region {
     );
     const reported = events.length === 0 ? "" : `. The kubelet reported: ${events.join("; ")}`;
     throw this.#failure(deployment, `${failed}: ${result.reason}${reported}`, result);
+  }
+
+  async defaultRequests(): Promise<ResourceRequests> {
+    return this.#options.requests ?? defaultRequestsIn(this.#namespace);
   }
 
   lacksCapacity(deployment: string): boolean {

@@ -9,6 +9,7 @@ import type { Pull } from "../../model/interfaces/images.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import { pullSecretLogin } from "../../model/registry-credentials.ts";
 import { usesDiscovery, withServiceLinks } from "../../model/service-discovery.ts";
+import { withDefaultRequests } from "./default-requests.ts";
 import { podUserOf } from "./image-in-pod.ts";
 import {
   ANNOTATIONS,
@@ -193,7 +194,8 @@ function templateOf(site: Site, program: Program, pull: Pull, secrets: ReturnTyp
       })),
     }),
   };
-  return patchedTemplate(program, { metadata: { labels, annotations }, spec: pod }, portOf(spec));
+  const patched = patchedTemplate(program, { metadata: { labels, annotations }, spec: pod }, portOf(spec));
+  return withDefaultRequests(patched, spec, site.region);
 }
 
 function containerOf({ region }: Site, { role, spec }: Program): object {

@@ -60,6 +60,22 @@ function write(folder: string, files: Files): void {
   }
 }
 
+/** Lists the reported files in `aside/`, each with its version and its content. */
+function setAside(folders: AppFolders): readonly string[] {
+  return folders
+    .environment("shop")
+    .setAside()
+    .flatMap(({ deployment, directory }) =>
+      readdirSync(directory, { recursive: true, encoding: "utf8" })
+        .filter((path) => statSync(join(directory, path)).isFile())
+        .map(
+          (path) =>
+            `${deployment} ${path.replaceAll("\\", "/")} ${readFileSync(join(directory, path), "utf8")}`,
+        ),
+    )
+    .toSorted();
+}
+
 it("nothing is unpacked in advance while the regions clean up after the previous Slipway process", async (t) => {
   const { folders, has } = open(t);
   const prepared = folders.prepare({ deployment: "v2", artifact: "v2", files: "shop" });
@@ -245,13 +261,14 @@ describe("files that an application creates in its working directory", () => {
 
   it("include a database from the source once the application has modified it, but no other source file", async (t) => {
     const first = { ...SOURCE, "shop.db": `${SQLITE}empty`, "config.json": "1" };
-    const { start, stop, app, has } = open(t, { v1: first, v2: first });
+    const { start, stop, app, has, folders } = open(t, { v1: first, v2: first });
     await start("v1");
     write(app("v1"), { "shop.db": `${SQLITE}with orders`, "config.json": "changed" });
     await stop("v1");
     await start("v2");
     assert.equal(has("v2", "shop.db"), `${SQLITE}with orders`);
     assert.equal(has("v2", "config.json"), "1");
+    assert.deepEqual(setAside(folders), ["v1 config.json changed"]);
   });
 
   // v2 starts alongside v1, because v1 has written nothing.
@@ -265,7 +282,7 @@ describe("files that an application creates in its working directory", () => {
         const { start, stop, app, has, folders } = open(t);
         await start("v1");
         await start("v2");
-        folders.noteLive("v2");
+        folders.noteLive("v2", "shop");
         for (const step of order)
           await (step === "write" ? write(app("v2"), { "orders.db": "customers" }) : stop(step));
         await start(next);
@@ -279,7 +296,7 @@ describe("files that an application creates in its working directory", () => {
     await start("v1");
     await start("v2");
     // An earlier Slipway process made the switch.
-    new AppFolders({ directory, regions: ["fra"] }).noteLive("v2");
+    new AppFolders({ directory, regions: ["fra"] }).noteLive("v2", "shop");
     write(app("v2"), { "orders.db": "customers" });
     await stop("v2");
     await start("v2");
@@ -290,7 +307,7 @@ describe("files that an application creates in its working directory", () => {
     const { start, stop, app, folders } = open(t);
     await start("v0");
     await start("v1");
-    folders.noteLive("v1");
+    folders.noteLive("v1", "shop");
     await stop("v0");
     await start("v2");
     write(app("v2"), { "orders.db": "half" });
@@ -305,7 +322,7 @@ describe("files that an application creates in its working directory", () => {
   it("are not displaced by a version that was never live and exits last", async (t) => {
     const { start, stop, app, has, folders } = open(t);
     await start("v1");
-    folders.noteLive("v1");
+    folders.noteLive("v1", "shop");
     write(app("v1"), { "orders.db": "customers" });
     utimesSync(join(app("v1"), "orders.db"), 1, 1);
     await start("v2");
@@ -320,7 +337,7 @@ describe("files that an application creates in its working directory", () => {
     const { start, stop, app, has, folders } = open(t);
     await start("v1");
     await start("v3");
-    folders.noteLive("v3");
+    folders.noteLive("v3", "shop");
     await stop("v1");
     write(app("v3"), { "orders.db": "customers" });
     utimesSync(join(app("v3"), "orders.db"), 1, 1);
@@ -355,7 +372,7 @@ describe("files that an application creates in its working directory", () => {
     const { start, stop, app, has, folders } = open(t);
     await start("v1");
     await start("v2");
-    folders.noteLive("v2");
+    folders.noteLive("v2", "shop");
     write(app("v1"), { "orders.db": "late" });
     utimesSync(join(app("v1"), "orders.db"), 1, 1);
     await stop("v1");

@@ -6,8 +6,9 @@ import { join } from "node:path";
 import type { InstanceSpec, VersionSpec } from "../../model/interfaces/region.ts";
 import type { TreeStore } from "../../model/interfaces/tree-store.ts";
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
-import { entriesOf, findCreated, listContents, moveOver } from "./created-files.ts";
-import { createdBy, EnvironmentFiles } from "./environment-files.ts";
+import { findConflicts } from "./combine-files.ts";
+import { entriesOf, findChanges, listContents, moveOver } from "./created-files.ts";
+import { changesOf, createdBy, EnvironmentFiles } from "./environment-files.ts";
 import { filesWithin, hasFile } from "./files-within.ts";
 import { VersionFolder } from "./version-folder.ts";
 
@@ -55,6 +56,8 @@ export class AppFolders {
    * Operations with the same key run sequentially.
    */
   readonly #work = new Map<string, Promise<unknown>>();
+  /** The most recent live deployment of each environment. */
+  readonly #live = new Map<string, string>();
   /** Regions that have not yet decided which of the previous Slipway process's instances to keep. */
   readonly #unsorted: Set<string>;
   readonly #sorted = Promise.withResolvers<void>();
@@ -82,8 +85,22 @@ export class AppFolders {
     void this.#emptyTrash(); // It handles its own errors.
   }
 
-  noteLive(deployment: string): void {
+  noteLive(deployment: string, environment: string): void {
+    this.#live.set(environment, deployment);
     this.#versionOf(deployment).markLive();
+  }
+
+  /** Records that a version is about to serve clients as a canary, so that its files are passed on even if it is rolled back. */
+  noteCanary(deployment: string): void {
+    try {
+      this.#versionOf(deployment).markHoldsData();
+    } catch {
+      // This method is called again with the next desired state. Without the marker, the files are set aside and reported.
+    }
+  }
+
+  environment(id: string): EnvironmentFiles {
+    return new EnvironmentFiles(this.#files, id);
   }
 
   /** Unpacks a deployment's artifact in advance, so that its first instance starts immediately. */
@@ -101,7 +118,7 @@ export class AppFolders {
   async enter(spec: InstanceSpec, instance: string): Promise<AppFolder> {
     const { deployment, files } = spec;
     const version = this.#versionOf(deployment);
-    const environment = files === undefined ? undefined : new EnvironmentFiles(this.#files, files);
+    const environment = files === undefined ? undefined : this.environment(files);
     const folder = { root: version.app, data: environment?.data };
     // Fast path for a restart while other instances of the version are running. No files need to move, so a crash-looping
     // worker neither waits for a backup nor interrupts one.
@@ -113,15 +130,18 @@ export class AppFolders {
       await this.#adoptOldFolder(version);
       if (files === undefined || environment === undefined) return folder;
       await mkdir(environment.data, PRIVATE);
-      const others = (await this.#versionsOf(files)).filter((other) => other.deployment !== deployment);
+      const versions = await this.#versionsOf(files);
+      for (const each of versions) await environment.finishMove(each);
+      const others = versions.filter((other) => other.deployment !== deployment);
       const users = await Promise.all(others.map((other) => other.instances()));
       // Another instance of the same version has already moved the files in.
       if (await this.#hasCompany(version, instance)) return folder;
       const isAlone = users.flat().length === 0;
       if (isAlone) for (const other of others) await this.#putAway(other, true);
-      // While another version is running, move the files in only if this version already owns them. An owner that started
-      // without its files would overwrite them when it stopped.
-      if (isAlone || environment.owner === deployment) await environment.moveInto(version);
+      // While another version is running, only the live version and the files' owner receive them.
+      const live = this.#live.get(files);
+      if (isAlone || deployment === live || environment.owner === deployment)
+        await environment.moveInto(version, live);
       return folder;
     });
   }
@@ -186,21 +206,21 @@ export class AppFolders {
   async keepsFiles(deployment: string, environment?: string): Promise<boolean> {
     const files = this.filesOf(deployment) ?? environment;
     if (files === undefined) return false;
-    if (await new EnvironmentFiles(this.#files, files).hasAny()) return true;
+    if (await this.environment(files).hasAny()) return true;
     return (await this.filesInFolder(deployment, files)).length > 0 || this.#hasCreatedFiles(files);
   }
 
   /**
    * Returns true if the application has created files in any of these places: the environment's `app/` directory, the
-   * directory of the version that owns the files, or the directory of a version that has been live.
+   * directory of the version that owns the files, or the directory of a version that has served clients.
    */
   async #hasCreatedFiles(files: string): Promise<boolean> {
-    const { owner } = new EnvironmentFiles(this.#files, files);
-    for (const { deployment, hasBeenLive } of await this.#versionsOf(files)) {
-      const counts = hasBeenLive || deployment === owner;
+    const { owner } = this.environment(files);
+    for (const { deployment, mayHoldData } of await this.#versionsOf(files)) {
+      const counts = mayHoldData || deployment === owner;
       if (counts && (await this.filesInFolder(deployment)).length > 0) return true;
     }
-    return (await new EnvironmentFiles(this.#files, files).waiting()).length > 0;
+    return (await this.environment(files).waiting()).length > 0;
   }
 
   /**
@@ -209,7 +229,7 @@ export class AppFolders {
    */
   async filesInFolder(deployment: string, environment?: string): Promise<readonly string[]> {
     const version = this.#versionOf(deployment);
-    const files = environment === undefined ? undefined : new EnvironmentFiles(this.#files, environment);
+    const files = environment === undefined ? undefined : this.environment(environment);
     // Files can move between the environment's `app/` directory and the version's directory during the search, so list the
     // waiting files both before and after it.
     const paths = new Set(await files?.waiting());
@@ -218,9 +238,30 @@ export class AppFolders {
     return [...paths];
   }
 
+  /** See `Region.conflictingFiles`. */
+  async conflictingFiles(one: string, other: string): Promise<readonly string[]> {
+    const [first, second] = [this.#versionOf(one), this.#versionOf(other)];
+    // Search in both directions, so that a file which one version has only shipped does not count.
+    const forward = await findConflicts(first.app, second.app, await createdBy(first));
+    const backward = new Set(await findConflicts(second.app, first.app, await createdBy(second)));
+    return forward.filter((path) => backward.has(path));
+  }
+
+  /** See `Region.filesElsewhere`. */
+  async filesElsewhere(deployment: string, files: string): Promise<readonly string[]> {
+    const paths = new Set<string>();
+    for (const version of await this.#versionsOf(files)) {
+      if (version.deployment === deployment || !version.mayHoldData) continue;
+      const { created, modified } = await changesOf(version);
+      for (const path of [...created, ...modified])
+        if (await hasFile(join(version.app, path))) paths.add(path);
+    }
+    return [...new Set([...paths, ...(await this.environment(files).waiting())])];
+  }
+
   /** Returns the total size of an environment's files in bytes, wherever they currently are. */
   async sizeOf(files: string): Promise<number> {
-    const places = [new EnvironmentFiles(this.#files, files).path];
+    const places = [this.environment(files).path];
     for (const version of await this.#versionsOf(files)) {
       places.push(...(await createdBy(version)).map((path) => join(version.app, path)));
     }
@@ -243,7 +284,7 @@ export class AppFolders {
   deleteFiles(files: string): Promise<void> {
     return this.#alone(files, async () => {
       for (const version of await this.#versionsOf(files)) await rm(version.path, DELETE);
-      await rm(new EnvironmentFiles(this.#files, files).path, DELETE);
+      await rm(this.environment(files).path, DELETE);
     });
   }
 
@@ -276,7 +317,7 @@ export class AppFolders {
     const old = join(this.#old, version.deployment);
     const unpacked = version.read();
     if (unpacked === undefined || !existsSync(old)) return;
-    const created = await findCreated(join(old, "app"), unpacked.contents);
+    const { created } = await findChanges(join(old, "app"), unpacked.contents);
     for (const path of created) await moveOver(join(old, "app", path), join(version.app, path));
     await rm(old, DELETE);
   }
@@ -295,14 +336,21 @@ export class AppFolders {
   async #putAway(version: VersionFolder, isIdle = false): Promise<void> {
     const files = version.read()?.files;
     if (files !== undefined) {
-      // Decide whether the next version inherits this version's files. If this version was never live, its files are
-      // inherited only if no version is running and no other version has files to pass on.
-      const keepsOwnership = async (owner: string): Promise<boolean> =>
-        version.hasBeenLive
-          ? (await this.#versionOf(owner).instances()).length > 0 &&
-            (await this.filesInFolder(owner)).length > 0
-          : !isIdle || this.#hasCreatedFiles(files);
-      await new EnvironmentFiles(this.#files, files).moveOutOf(version, keepsOwnership);
+      const environment = this.environment(files);
+      const versions = await this.#versionsOf(files);
+      for (const each of versions) await environment.finishMove(each);
+      // The files of a version that never served clients, such as a half-migrated database, are passed on only if no version
+      // is running and no other version has files.
+      const isPassedOn =
+        version.mayHoldData ||
+        environment.owner === version.deployment ||
+        (isIdle && !(await this.#hasCreatedFiles(files)));
+      const live = this.#live.get(files);
+      await environment.moveOutOf(version, isPassedOn, live);
+      // Deliver before deleting the version's directory, so that the next start of Slipway repeats an interrupted delivery.
+      const running = versions.find(({ deployment }) => deployment === live);
+      if (!isIdle && running !== undefined && (await running.instances()).length > 0)
+        await environment.deliverTo(running);
     }
     await mkdir(this.#trash, PRIVATE);
     const path = join(this.#trash, randomUUID());

@@ -6,7 +6,8 @@
  * - Everything in a new directory is data, regardless of its name. For example, LevelDB's `000005.log` is not a log file.
  * - Every new entry is data in an artifact directory that is meant to be filled at run time. Such a directory was shipped
  *   empty or is named like an upload directory.
- * - A modified artifact file is not data, unless it is a SQLite database.
+ * - A modified artifact file is not data, unless it is a SQLite database. `findChanges` reports it separately.
+ * - A file that was data in the previous version remains data, even if the next artifact has its directory.
  */
 
 import { closeSync, type Dirent, openSync, readSync, type Stats } from "node:fs";
@@ -46,6 +47,8 @@ export const SQLITE = "SQLite format 3\0";
  */
 export const BESIDE_DATABASE = ["-wal", "-shm", "-journal"];
 const FOLDER = "folder";
+/** An artifact directory in which every new entry is data, because it has received data with a name like `000005.log`. */
+const DATA_FOLDER = "data folder";
 
 /** Maps the paths of an artifact's files to stamps that change when a file changes. */
 export type Contents = ReadonlyMap<string, string>;
@@ -63,15 +66,21 @@ export async function listContents(root: string): Promise<Contents> {
   return contents;
 }
 
-/** Returns the paths of the files and directories that the application has created, or that otherwise count as data. */
-export async function findCreated(root: string, contents: Contents): Promise<readonly string[]> {
+/** What an application has changed in its directory. */
+export interface Changes {
+  /** The files and directories that the application has created, or that otherwise count as data. */
+  readonly created: readonly string[];
+  /** The artifact files that the application has modified, and that the next version replaces with its own. */
+  readonly modified: readonly string[];
+}
+
+export async function findChanges(root: string, contents: Contents): Promise<Changes> {
   const created = new Set<string>();
+  const modified: string[] = [];
   const look = async (folder: string): Promise<void> => {
     const entries = await entriesOf(join(root, folder));
-    const isWhole = isToBeFilled(
-      folder,
-      entries.filter((entry) => contents.has(within(folder, entry))),
-    );
+    const shipped = entries.filter((entry) => contents.has(within(folder, entry)));
+    const isWhole = contents.get(folder) === DATA_FOLDER || isToBeFilled(folder, shipped);
     for (const entry of entries) {
       const path = within(folder, entry);
       const stamp = contents.get(path);
@@ -84,38 +93,47 @@ export async function findCreated(root: string, contents: Contents): Promise<rea
           created.add(path.slice(0, -database.length));
       }
       const isLookedThrough = !DEPENDENCIES.has(entry.name) && !TOOLS_OWN.test(entry.name);
-      if (stamp === FOLDER && entry.isDirectory() && isLookedThrough) await look(path);
-      if (stamp !== undefined && stamp !== FOLDER && entry.isFile()) {
-        const isChanged = stamp !== stampOf(await lstat(join(root, path)));
-        if (isChanged && isDatabase(join(root, path))) created.add(path);
-      }
+      if (isFolder(stamp) && entry.isDirectory() && isLookedThrough) await look(path);
+      if (stamp === undefined || isFolder(stamp) || !entry.isFile()) continue;
+      if (stamp === stampOf(await lstat(join(root, path)))) continue;
+      const database = BESIDE_DATABASE.find((ending) => path.endsWith(ending));
+      if (isDatabase(join(root, path))) created.add(path);
+      else if (database !== undefined && contents.has(path.slice(0, -database.length)))
+        created.add(path).add(path.slice(0, -database.length));
+      else if (!path.split("/").some(canBeMadeAgain)) modified.push(path);
     }
   };
   await look("");
-  return [...created];
+  return { created: [...created], modified: modified.filter((path) => !created.has(path)) };
 }
 
 /**
- * Returns the artifact's contents minus the paths that the files in `from` will replace. Deletes the auxiliary files of a
- * replaced SQLite database, because SQLite would apply them to the new one.
+ * Plans the move of the files in `from` into an artifact's directory. Returns the artifact paths that must make way, and the
+ * artifact's contents afterwards. The auxiliary files of a replaced SQLite database must make way too, because SQLite would
+ * apply them to the new one.
  */
-export async function withoutReplaced(from: string, root: string, contents: Contents): Promise<Contents> {
-  const left = new Map(contents);
+export async function planMove(
+  from: string,
+  before: Contents,
+): Promise<{ readonly replaced: readonly string[]; readonly contents: Contents }> {
+  const contents = new Map(before);
+  const replaced: string[] = [];
   const look = async (folder: string): Promise<void> => {
     for (const entry of await entriesOf(join(from, folder))) {
       const path = within(folder, entry);
-      const stamp = contents.get(path);
-      if (stamp === FOLDER && entry.isDirectory()) await look(path);
-      else if (stamp !== undefined) {
-        left.delete(path);
-        for (const ending of BESIDE_DATABASE) {
-          if (left.delete(path + ending)) await rm(join(root, path + ending), { force: true });
-        }
+      const stamp = before.get(path);
+      if (isFolder(stamp) && entry.isDirectory()) {
+        await look(path);
+        continue;
       }
+      if (folder !== "" && canBeMadeAgain(entry.name)) contents.set(folder, DATA_FOLDER);
+      if (stamp === undefined) continue;
+      for (const ending of ["", ...BESIDE_DATABASE])
+        if (contents.delete(path + ending)) replaced.push(path + ending);
     }
   };
   await look("");
-  return left;
+  return { replaced, contents };
 }
 
 /**
@@ -147,6 +165,10 @@ export async function entriesOf(folder: string): Promise<readonly Dirent[]> {
 
 function within(folder: string, { name }: Dirent): string {
   return folder === "" ? name : `${folder}/${name}`;
+}
+
+function isFolder(stamp: string | undefined): boolean {
+  return stamp === FOLDER || stamp === DATA_FOLDER;
 }
 
 function isMovable(entry: Dirent): boolean {

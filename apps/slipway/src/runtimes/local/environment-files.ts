@@ -5,23 +5,32 @@
  *   volumes/  one directory per VOLUME of an image, named after its path. These never move either. See also `volume-mounts.ts`.
  *   app/      files that versions created in their working directory, kept here while no version is running
  *   owner     the deployment whose files `app` holds, or last held
- *   aside/    files of versions that ran alongside the one whose files were kept. They are only ever deleted manually.
+ *   aside/    files that could not be passed on. They are reported, and only ever deleted manually.
  *
- * Created files are moved one rename at a time, and only while no instance uses either directory. After a crash at any
- * point, each file is therefore in exactly one place: the old version's directory, `app`, or the new version's directory.
- * `owner` is written before the first file moves. The next version to start repeats both moves, which skips the files that
- * have already moved and moves the rest. Files of the same owner are never treated as a conflict.
+ * Versions that run concurrently each create their own set of files. Two sets are combined if no path is in both. Otherwise the
+ * live version's set is kept, and the whole other set goes to `aside/`, because the files of one set may depend on each other.
+ *
+ * Crash safety: files are moved one rename at a time, so each file is always in a version's directory, `app` or `aside`. A move
+ * out of a version is recorded in that version's directory before the first rename, and `finishMove` completes it before the
+ * next decision. A crash therefore never splits a set. `owner` is written before files move into a starting version, and the
+ * next version to start moves the rest.
  */
 
-import { mkdir } from "node:fs/promises";
+import { existsSync, readdirSync } from "node:fs";
+import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
+import type { SetAsideFiles } from "../../model/interfaces/region.ts";
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
-import { entriesOf, findCreated, moveOver, withoutReplaced } from "./created-files.ts";
+import { findConflicts, moveWithoutReplacing } from "./combine-files.ts";
+import { entriesOf, findChanges, moveOver, planMove, type Changes } from "./created-files.ts";
 import { filesWithin, hasFile } from "./files-within.ts";
-import { readIfThere, replaceFile, type VersionFolder } from "./version-folder.ts";
+import { readIfThere, replaceFile, type PendingMove, type VersionFolder } from "./version-folder.ts";
 
 const PRIVATE = { recursive: true, mode: 0o700 };
+const DELETE = { recursive: true, force: true };
+const APP = "app";
+const ASIDE = "aside";
 
 export class EnvironmentFiles {
   readonly path: string;
@@ -32,7 +41,7 @@ export class EnvironmentFiles {
   constructor(parent: string, id: string) {
     this.path = join(parent, encodeURIComponent(id));
     this.data = join(this.path, "data");
-    this.#app = join(this.path, "app");
+    this.#app = join(this.path, APP);
   }
 
   /** Returns true if there are files in DATA_DIR, in a volume, or waiting in `app/` for the next version. */
@@ -51,71 +60,142 @@ export class EnvironmentFiles {
     return names;
   }
 
+  /** Lists the sets of files in `aside/`, oldest first. */
+  setAside(): readonly SetAsideFiles[] {
+    const folder = join(this.path, ASIDE);
+    if (!existsSync(folder)) return [];
+    return readdirSync(folder)
+      .flatMap((name) => {
+        const [, deployment, at] = /^(.+)\.(\d+)$/.exec(name) ?? [];
+        return deployment === undefined
+          ? []
+          : [{ deployment, at: Number(at), directory: join(folder, name) }];
+      })
+      .toSorted((one, other) => one.at - other.at);
+  }
+
   /**
-   * Moves the files into the directory of a version that is about to start. No instance may be using this environment's
-   * files.
+   * Moves the waiting files into the directory of a version that is about to start. No instance may be using that directory.
+   * `live` is the environment's live deployment, if it is known.
    */
-  async moveInto(version: VersionFolder): Promise<void> {
+  async moveInto(version: VersionFolder, live: string | undefined): Promise<void> {
     await mkdir(this.data, PRIVATE);
-    // If the version created files while another version was the owner, decide which set to keep.
-    if (this.owner !== version.deployment) await this.moveOutOf(version, () => Promise.resolve(false));
+    if ((await entriesOf(this.#app)).length > 0) {
+      const created = await createdBy(version);
+      if (!(await this.#makeRoom(version, created, live))) await this.#moveAside(version, created);
+    }
+    version.markHoldsData();
     await this.#belongTo(version);
     const moving = await entriesOf(this.#app);
     const unpacked = version.read();
     if (moving.length === 0 || unpacked === undefined) return;
-    const contents = await withoutReplaced(this.#app, version.app, unpacked.contents);
+    const { replaced, contents } = await planMove(this.#app, unpacked.contents);
+    const { modified } = await changesOf(version);
+    await this.#moveAside(
+      version,
+      modified.filter((path) => !contents.has(path)),
+    );
+    // Delete before writing the contents. After a crash, an unlisted artifact file would otherwise count as data.
+    for (const path of replaced) await rm(join(version.app, path), DELETE);
     await version.write({ ...unpacked, contents });
     for (const { name } of moving) await moveOver(join(this.#app, name), join(version.app, name));
   }
 
-  /**
-   * Moves the files that a version has created out of its directory. No instance may be using that directory. If
-   * `keepsOwnership` returns true for the current owner, the files go to `aside/` instead of `app/`.
-   */
-  async moveOutOf(
-    version: VersionFolder,
-    keepsOwnership: (owner: string) => Promise<boolean>,
-  ): Promise<void> {
-    const created = await createdBy(version);
-    if (created.length === 0) return;
-    const place = await this.#placeFor(version, created, keepsOwnership);
-    let isSomethingLeft = false;
-    for (const path of created) {
-      try {
-        await moveOver(join(version.app, path), join(place, path));
-      } catch (error) {
-        // Node cannot address a file whose name is not valid UTF-8, and that must not block the next version. After any
-        // other error, such as a full disk, the files stay here until the next attempt.
-        if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
-        isSomethingLeft = true;
-      }
-    }
-    if (isSomethingLeft) await renameWithRetry(version.app, await this.#aside(version.deployment));
+  /** Adds the waiting files to the directory of the running live version, or sets them aside if a path is taken. */
+  async deliverTo(live: VersionFolder): Promise<void> {
+    const names = (await entriesOf(this.#app)).map(({ name }) => name).toSorted();
+    const unpacked = live.read();
+    // If the live version is the owner, its start was interrupted, and the next attempt moves the files.
+    if (names.length === 0 || unpacked === undefined || this.owner === live.deployment) return;
+    const { replaced, contents } = await planMove(this.#app, unpacked.contents);
+    let isMoved = replaced.length === 0 && (await findConflicts(this.#app, live.app, names)).length === 0;
+    if (isMoved) await live.write({ ...unpacked, contents });
+    for (const name of names)
+      isMoved &&= await moveWithoutReplacing(join(this.#app, name), join(live.app, name));
+    if (!isMoved) await this.#setWaitingAside();
+    await this.#belongTo(live);
   }
 
-  async #placeFor(
+  /**
+   * Saves everything that a version has written, so that its directory can be deleted. No instance may be using that
+   * directory. The created files are passed on only if `isPassedOn` is true.
+   */
+  async moveOutOf(version: VersionFolder, isPassedOn: boolean, live: string | undefined): Promise<void> {
+    const { created, modified } = await changesOf(version);
+    const isKept = isPassedOn && created.length > 0 && (await this.#makeRoom(version, created, live));
+    if (isKept) {
+      if (version.deployment === live || !(await hasFile(this.#app))) await this.#belongTo(version);
+      await this.#move(version, { paths: created, to: APP });
+    }
+    await this.#moveAside(version, isKept ? modified : [...created, ...modified]);
+    // Node cannot address a file whose name is not valid UTF-8, and that must not block the next version.
+    // Only the original paths count, because a log can look like data once the shipped files next to it have moved.
+    const left = new Set(await createdBy(version));
+    if (created.some((path) => left.has(path)))
+      await renameWithRetry(version.app, join(this.path, await this.#newAside(version.deployment)));
+  }
+
+  /** Completes a move out of the version's directory that a crash or a full disk has interrupted. */
+  async finishMove(version: VersionFolder): Promise<void> {
+    const move = version.pendingMove;
+    if (move === undefined) return;
+    for (const path of move.paths) {
+      await moveOver(join(version.app, path), join(this.path, move.to, path)).catch((error: unknown) => {
+        // The file has already moved, or its name is not valid UTF-8.
+        if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+      });
+    }
+    await version.recordMove(undefined);
+  }
+
+  /**
+   * Resolves a conflict between a version's files and the waiting files. Returns false if the version's files must be set
+   * aside. Otherwise the two sets can be combined, if necessary because the waiting files have been set aside.
+   */
+  async #makeRoom(
     version: VersionFolder,
     created: readonly string[],
-    keepsOwnership: (owner: string) => Promise<boolean>,
-  ): Promise<string> {
-    const owner = this.owner;
-    if (owner === version.deployment) return this.#app;
-    if (owner !== undefined && (await keepsOwnership(owner))) return this.#aside(version.deployment);
-    if (await hasFile(this.#app)) {
-      // Two versions ran concurrently. Keep the files of the one that wrote last, because it served users last.
+    live: string | undefined,
+  ): Promise<boolean> {
+    if ((await findConflicts(version.app, this.#app, created)).length === 0) return true;
+    // If the version is the owner, it has not run since the waiting files began to move in.
+    if (this.owner === version.deployment) return false;
+    if (version.deployment !== live) {
+      if ((live !== undefined && this.owner === live) || !version.hasBeenLive) return false;
+      // Neither set belongs to the live version. Keep the one that was written last.
       const own = created.map((path) => join(version.app, path));
-      if ((await lastChange([this.#app])) > (await lastChange(own))) return this.#aside(version.deployment);
-      await renameWithRetry(this.#app, await this.#aside(owner ?? "unknown"));
+      if ((await lastChange([this.#app])) > (await lastChange(own))) return false;
     }
-    await this.#belongTo(version);
-    return this.#app;
+    await this.#setWaitingAside();
+    return true;
   }
 
-  /** Returns a new path in `aside/` for files that are not carried over. */
-  async #aside(deployment: string): Promise<string> {
-    const folder = join(this.path, "aside");
-    await mkdir(folder, PRIVATE);
-    return join(folder, `${deployment}.${Date.now()}`);
+  async #move(version: VersionFolder, move: PendingMove): Promise<void> {
+    await version.recordMove(move);
+    await this.finishMove(version);
+  }
+
+  /** Directories without files are not worth reporting, so they are deleted if the set has nothing else. */
+  async #moveAside(version: VersionFolder, paths: readonly string[]): Promise<void> {
+    for (const path of paths) {
+      if (await hasFile(join(version.app, path)))
+        return this.#move(version, { paths, to: await this.#newAside(version.deployment) });
+    }
+    for (const path of paths) await rm(join(version.app, path), DELETE);
+  }
+
+  async #setWaitingAside(): Promise<void> {
+    if (!(await hasFile(this.#app))) return rm(this.#app, DELETE);
+    await renameWithRetry(this.#app, join(this.path, await this.#newAside(this.owner ?? "unknown")));
+  }
+
+  /** Returns an unused path in `aside/`, relative to the environment's directory. */
+  async #newAside(deployment: string): Promise<string> {
+    await mkdir(join(this.path, ASIDE), PRIVATE);
+    for (let at = Date.now(); ; at++) {
+      const path = join(ASIDE, `${deployment}.${at}`);
+      if (!existsSync(join(this.path, path))) return path;
+    }
   }
 
   get owner(): string | undefined {
@@ -129,10 +209,14 @@ export class EnvironmentFiles {
   }
 }
 
+export async function changesOf(version: VersionFolder): Promise<Changes> {
+  const unpacked = version.read();
+  return unpacked === undefined ? { created: [], modified: [] } : findChanges(version.app, unpacked.contents);
+}
+
 /** Returns the paths that a version has created, relative to its directory. */
 export async function createdBy(version: VersionFolder): Promise<readonly string[]> {
-  const unpacked = version.read();
-  return unpacked === undefined ? [] : findCreated(version.app, unpacked.contents);
+  return (await changesOf(version)).created;
 }
 
 /** Returns the latest modification time of these files, in epoch milliseconds. */

@@ -12,6 +12,7 @@ import type {
   InstanceSpec,
   Region,
   RunningCommand,
+  SetAsideFiles,
   VersionSpec,
 } from "../../model/interfaces/region.ts";
 import { ownCommand } from "../../model/plan.ts";
@@ -19,6 +20,7 @@ import { workerLabel, workerLog } from "../../model/workers.ts";
 import { isOfStore } from "../../storage/directory-store.ts";
 import { diskFull, isDiskFull } from "../../storage/free-space.ts";
 import { ENGINE_GONE } from "../containers/container-run.ts";
+import { VolumeLayout } from "../containers/volume-layout.ts";
 import { SupervisedProcess } from "../supervisor/supervised-process.ts";
 import type { Departure, Departures } from "./departures.ts";
 import { lastWords } from "./last-words.ts";
@@ -69,11 +71,13 @@ export class ProcessRegion implements Region {
     this.#sorted.promise.catch(() => undefined); // Callers that await it receive the error.
   }
 
-  apply({ generation, instances, live = {} }: DesiredInstances): void {
+  apply({ generation, instances, live = {}, canaries = [] }: DesiredInstances): void {
     if (generation <= this.#generation || this.#isClosed) return;
     const isFirst = this.#generation === -1;
     this.#generation = generation;
-    for (const deployment of Object.values(live)) this.#options.folders.noteLive(deployment);
+    for (const [environment, deployment] of Object.entries(live))
+      this.#options.folders.noteLive(deployment, environment);
+    for (const deployment of canaries) this.#options.folders.noteCanary(deployment);
     const wanted = new Map(instances.flatMap((spec) => this.#instancesOf(spec)));
     for (const [key, instance] of this.#running) {
       const spec = wanted.get(key)?.spec;
@@ -228,6 +232,26 @@ export class ProcessRegion implements Region {
 
   filesInFolder(deployment: string, environment?: string): Promise<readonly string[]> {
     return this.#options.folders.filesInFolder(deployment, environment);
+  }
+
+  conflictingFiles(one: string, other: string): Promise<readonly string[]> {
+    return this.#options.folders.conflictingFiles(one, other);
+  }
+
+  filesElsewhere(deployment: string, environment: string): Promise<readonly string[]> {
+    return this.#options.folders.filesElsewhere(deployment, environment);
+  }
+
+  setAsideFiles(environment: string): readonly SetAsideFiles[] {
+    return this.#options.folders.environment(environment).setAside();
+  }
+
+  removedVolumes(
+    environment: string,
+    before: readonly string[],
+    after: readonly string[],
+  ): Promise<readonly string[]> {
+    return new VolumeLayout(this.#options.folders.environment(environment).path, before).removedBy(after);
   }
 
   async close({ keep = false }: { readonly keep?: boolean } = {}): Promise<void> {

@@ -1,5 +1,5 @@
-import { existsSync, readFileSync, rmSync } from "node:fs";
-import { open, writeFile } from "node:fs/promises";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { open, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
@@ -13,6 +13,16 @@ const APP = "app";
  * marker, so they are treated as having been live.
  */
 const NEW_MARK = "not-yet-live";
+/** A marker file of a version that has served clients as a canary, or has received the environment's files. */
+const DATA_MARK = "may-hold-data";
+const PENDING_MOVE = "pending-move.json";
+
+/** A decision to move files out of a version's directory. */
+export interface PendingMove {
+  readonly paths: readonly string[];
+  /** The destination, relative to the environment's directory. */
+  readonly to: string;
+}
 
 /** Metadata about a deployment's unpacked artifact. */
 export interface Unpacked {
@@ -62,6 +72,26 @@ export class VersionFolder {
     } catch {
       // Ignore the error. This method is called again with the next desired state.
     }
+  }
+
+  /** False if the version has neither served clients nor received the environment's files. */
+  get mayHoldData(): boolean {
+    return this.hasBeenLive || existsSync(join(this.path, DATA_MARK));
+  }
+
+  /** Synchronous, so that the marker exists before the version receives a request. Throws if it cannot be written. */
+  markHoldsData(): void {
+    if (!this.mayHoldData) writeFileSync(join(this.path, DATA_MARK), "", { mode: PRIVATE_MODE });
+  }
+
+  get pendingMove(): PendingMove | undefined {
+    const text = readIfThere(join(this.path, PENDING_MOVE));
+    return text === undefined ? undefined : (JSON.parse(text) as PendingMove);
+  }
+
+  recordMove(move: PendingMove | undefined): Promise<void> {
+    const path = join(this.path, PENDING_MOVE);
+    return move === undefined ? rm(path, { force: true }) : replaceFile(path, JSON.stringify(move));
   }
 
   /**

@@ -28,6 +28,10 @@ describe("the API", () => {
     const rolledBack = await client.rollBack({ project: "shop" }, { seen: second, reason: "it is slow" });
     assert.deepEqual([rolledBack.outcome, rolledBack.to], ["switch", first.id]);
     assert.equal((await client.rollBack({ project: "shop" }, { seen: second })).outcome, "unchanged");
+    assert.equal(
+      (await client.rollBack({ project: "shop" }, { seen: second, seenCanary: null })).outcome,
+      "unchanged",
+    );
     assert.equal((await client.promote(second)).outcome, "switch");
     const history = await client.history({ project: "shop" });
     assert.deepEqual(

@@ -13,6 +13,7 @@ import { commandRoutes } from "./command-routes.ts";
 import { deploymentRoutes } from "./deployment-routes.ts";
 import { eventRoutes } from "./event-routes.ts";
 import { logRoutes } from "./log-routes.ts";
+import { monitoringRoutes } from "./monitoring-routes.ts";
 import { answerOld, OLD_ROUTES } from "./old-routes.ts";
 import { OpenRequests } from "./open-requests.ts";
 import { previewRoutes } from "./preview-routes.ts";
@@ -82,7 +83,7 @@ export class ApiServer {
       const path = route.path.replaceAll(/\{(\w+)\}/g, ":$1");
       app.on(route.method, path, (context) => {
         const answer = (): Promise<Response> => this.#answer(route, context);
-        // An upload does not need the database until it is complete.
+        // Probes do not need the database, and an upload needs it only when it is complete.
         return route.role === "none" ? answer() : this.#withDatabase(context.req.raw, answer);
       });
     }
@@ -237,6 +238,7 @@ export function allRoutes(product: Product, access: Access): readonly Route[] {
     ...trafficRoutes(product),
     ...eventRoutes(product),
     ...serverRoutes(product),
+    ...monitoringRoutes(product),
     ...tokenRoutes(product, access),
   ];
   return [...routes, describingRoute(routes)];

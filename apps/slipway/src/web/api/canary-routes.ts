@@ -13,7 +13,7 @@ const SUMMARIES: Readonly<Record<CanaryAction, string>> = {
 };
 
 /** Routes that control a canary rollout. The `canary` field of a deployment describes the rollout. */
-export function canaryRoutes({ canaries }: Product): readonly Route[] {
+export function canaryRoutes({ canaries, environments }: Product): readonly Route[] {
   return (Object.keys(SUMMARIES) as CanaryAction[]).map((action) =>
     route({
       method: "POST",
@@ -23,7 +23,9 @@ export function canaryRoutes({ canaries }: Product): readonly Route[] {
       scope: "deployment",
       body: z.strictObject({ ifRevision, reason: reason.exactOptional() }),
       handle: ({ params, body, actor, signal }) =>
-        canaries.act(action, params.deployment, { ...body, actor }, signal),
+        environments.withPlanOf(params.deployment, () =>
+          canaries.act(action, params.deployment, { ...body, actor }, signal),
+        ),
     }),
   );
 }

@@ -2,6 +2,7 @@
 
 import type { Activation } from "../../database/activate.ts";
 import type { DeploymentStatus } from "../../model/deployment-status.ts";
+import type { Planned } from "../../model/environment-plan.ts";
 import type { WantedImage } from "../../model/interfaces/images.ts";
 import type { LogSource } from "../../model/log-sources.ts";
 import { PRODUCTION } from "../../model/production.ts";
@@ -11,6 +12,7 @@ import type { CanaryResult } from "../../operations/canaries.ts";
 import type { CanaryAction } from "../../operations/canary-view.ts";
 import type { PlannedDeletion } from "../../operations/deletions.ts";
 import type { DomainGuard, DomainView } from "../../operations/domains.ts";
+import type { RollbackIntent } from "../../operations/environments.ts";
 import type { EventView } from "../../operations/events.ts";
 import type { LogEntries, LogView } from "../../operations/logs.ts";
 import type { MachineView } from "../../operations/machine.ts";
@@ -41,6 +43,8 @@ export interface ClientOptions {
   /** The timeout of GET requests, except streams. A request that exceeds it fails with the code "no_response". Default: none. */
   readonly readTimeoutMs?: number;
   readonly fetch?: typeof fetch;
+  /** Wraps every request that is safe to repeat, so that the caller can retry it. Other requests are sent exactly once. */
+  readonly retry?: (<Result>(send: () => Promise<Result>) => Promise<Result>) | undefined;
 }
 
 /** Slipway rejected the request or failed to carry it out. The message gives the reason. */
@@ -131,6 +135,8 @@ interface Request {
   readonly query?: Readonly<Record<string, string | number | undefined>> | undefined;
   readonly body?: unknown;
   readonly key?: string | undefined;
+  /** True if sending the request twice is harmless. The default is true for GET, and for a request with a key. */
+  readonly isRepeatable?: boolean;
 }
 
 export class SlipwayClient {
@@ -138,6 +144,10 @@ export class SlipwayClient {
 
   constructor(options: ClientOptions = {}) {
     this.#options = options;
+  }
+
+  withoutRetries(): SlipwayClient {
+    return new SlipwayClient({ ...this.#options, retry: undefined });
   }
 
   /** Returns the running applications and their URLs, in the legacy format of `GET /status`. */
@@ -150,7 +160,7 @@ export class SlipwayClient {
   }
 
   /** Takes a project offline, and deletes it after a delay such as "72h" unless it is restored first. */
-  deleteProject(name: string, options: { readonly after?: string; readonly reason?: string } = {}) {
+  deleteProject(name: string, options: Guard & { readonly after?: string; readonly reason?: string } = {}) {
     return this.#ask<PlannedDeletion>("DELETE", path`/v1/projects/${name}`, { query: { ...options } });
   }
 
@@ -175,21 +185,23 @@ export class SlipwayClient {
   }
 
   /** Starts a deployment. Use `events` or `deployment` to track its progress. */
-  deploy({ key, ...body }: NewDeploymentRequest): Promise<DeploymentDetail> {
+  deploy({ key, ...body }: NewDeploymentRequest): Promise<Planned<DeploymentDetail>> {
     return this.#ask("POST", "/v1/deployments", { body, key });
   }
 
   /** Creates an upload for a source archive. Send the archive with `upload`. */
   createUpload(body: { readonly bytes: number; readonly sha256: string }): Promise<NewUpload> {
-    return this.#ask("POST", "/v1/uploads", { body });
+    return this.#ask("POST", "/v1/uploads", { body, isRepeatable: true });
   }
 
   /** Uploads a source archive. If the URL points to a bucket, every failure has the code "store_unavailable". */
   async upload({ url }: Pick<NewUpload, "url">, content: Blob): Promise<void> {
-    const { fetch = globalThis.fetch } = this.#options;
+    const { fetch = globalThis.fetch, retry = (send) => send() } = this.#options;
     if (isOfBucket(url)) return putIntoBucket(fetch, url, content);
-    const response = await fetch(url, { method: "PUT", body: content });
-    if (!response.ok) throw await errorOf(response);
+    await retry(async () => {
+      const response = await fetch(url, { method: "PUT", body: content });
+      if (!response.ok) throw await errorOf(response);
+    });
   }
 
   renewUpload(upload: string): Promise<NewUpload> {
@@ -204,7 +216,7 @@ export class SlipwayClient {
     return this.#ask("POST", path`/v1/deployments/${deployment}/cancel`, { body });
   }
 
-  promote(deployment: string, body: Guard & { readonly reason?: string } = {}): Promise<Activation> {
+  promote(deployment: string, body: Guard & { readonly reason?: string } = {}): Promise<Planned<Activation>> {
     return this.#ask("POST", path`/v1/deployments/${deployment}/promote`, { body });
   }
 
@@ -213,7 +225,7 @@ export class SlipwayClient {
     deployment: string,
     action: CanaryAction,
     body: Guard & { readonly reason?: string } = {},
-  ): Promise<CanaryResult> {
+  ): Promise<Planned<CanaryResult>> {
     return this.#ask("POST", path`/v1/deployments/${deployment}/canary/${action}`, { body });
   }
 
@@ -223,7 +235,7 @@ export class SlipwayClient {
       key,
       ...body
     }: Guard & { readonly environment?: string; readonly skipCanary?: boolean; readonly key?: string } = {},
-  ): Promise<DeploymentDetail> {
+  ): Promise<Planned<DeploymentDetail>> {
     return this.#ask("POST", path`/v1/deployments/${deployment}/redeploy`, { body, key });
   }
 
@@ -231,7 +243,7 @@ export class SlipwayClient {
     return this.#ask("POST", path`/v1/deployments/${deployment}/stop`, { body });
   }
 
-  wakeDeployment(deployment: string, body?: Guard): Promise<Activation> {
+  wakeDeployment(deployment: string, body?: Guard): Promise<Planned<Activation>> {
     return this.#ask("POST", path`/v1/deployments/${deployment}/wake`, { body });
   }
 
@@ -239,10 +251,7 @@ export class SlipwayClient {
    * Routes traffic back to an earlier version. `seen` is the deployment that the user saw as live. If a different deployment
    * has gone live since then, nothing changes.
    */
-  rollBack(
-    place: PlaceName,
-    body: Guard & { readonly seen?: string; readonly to?: string; readonly reason?: string } = {},
-  ): Promise<Activation> {
+  rollBack(place: PlaceName, body: Omit<RollbackIntent, "actor"> = {}): Promise<Planned<Activation>> {
     return this.#ask("POST", `${pathOf(place)}/rollback`, { body });
   }
 
@@ -256,7 +265,7 @@ export class SlipwayClient {
     return this.#ask("POST", `${pathOf(place)}/stop`, { body });
   }
 
-  wake(place: PlaceName, body?: Guard): Promise<Activation> {
+  wake(place: PlaceName, body?: Guard): Promise<Planned<Activation>> {
     return this.#ask("POST", `${pathOf(place)}/wake`, { body });
   }
 
@@ -454,7 +463,13 @@ export class SlipwayClient {
     return this.#send("POST", "/v1/backups", {});
   }
 
-  async #ask<Answer>(method: string, to: string, request: Request = {}): Promise<Answer> {
+  #ask<Answer>(method: string, to: string, request: Request = {}): Promise<Answer> {
+    const { isRepeatable = method === "GET" || request.key !== undefined } = request;
+    const send = (): Promise<Answer> => this.#askOnce(method, to, request);
+    return isRepeatable && this.#options.retry !== undefined ? this.#options.retry(send) : send();
+  }
+
+  async #askOnce<Answer>(method: string, to: string, request: Request): Promise<Answer> {
     const ms = method === "GET" ? this.#options.readTimeoutMs : undefined;
     const timeout = ms === undefined ? undefined : AbortSignal.timeout(ms);
     try {

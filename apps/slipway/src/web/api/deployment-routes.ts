@@ -1,6 +1,7 @@
 import { z } from "zod";
 
 import { parseSettings, settingsIn } from "../../model/app-settings.ts";
+import type { Planned } from "../../model/environment-plan.ts";
 import { imageText, readImageName } from "../../model/image-name.ts";
 import { includesRole } from "../../model/roles.ts";
 import type { Scope } from "../../model/scope.ts";
@@ -70,9 +71,10 @@ async function answerBegun(
   product: Product,
   scope: Scope,
   deployment: BegunDeployment,
-): Promise<DeploymentDetail> {
+): Promise<Planned<DeploymentDetail>> {
   if (!deployment.isOld) product.deployments.resume(deployment.id).catch(() => undefined);
-  return detailOf(product, deployment.id, scope);
+  const { plan } = deployment;
+  return { ...(await detailOf(product, deployment.id, scope)), ...(plan && { plan }) };
 }
 
 /**
@@ -206,7 +208,10 @@ function actionRoutes({ deployments, environments }: Product): readonly Route[] 
       role: "deploy",
       scope: "deployment",
       body: intent,
-      handle: ({ params, body, actor }) => environments.promote(params.deployment, { ...body, actor }),
+      handle: ({ params, body, actor }) =>
+        environments.withPlanOf(params.deployment, () =>
+          environments.promote(params.deployment, { ...body, actor }),
+        ),
     }),
     route({
       method: "POST",
@@ -224,7 +229,10 @@ function actionRoutes({ deployments, environments }: Product): readonly Route[] 
       role: "deploy",
       scope: "deployment",
       ...guardBody,
-      handle: ({ params, body, actor }) => environments.wakeDeployment(params.deployment, { ...body, actor }),
+      handle: ({ params, body, actor }) =>
+        environments.withPlanOf(params.deployment, () =>
+          environments.wakeDeployment(params.deployment, { ...body, actor }),
+        ),
     }),
   ];
 }

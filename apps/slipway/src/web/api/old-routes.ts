@@ -61,7 +61,8 @@ async function deploy(product: Product, principal: Principal, request: Request):
   const workflow = await product.deployments.resume(deployment.id);
   const result = await workflow.result();
   const { project: app, number } = deployment;
-  return { ...result, app, number, url: product.urlOf(result.host) };
+  const { host } = await product.views.place(app);
+  return { ...result, host, app, number, url: product.urlOf(host) };
 }
 
 async function rollBack(product: Product, { actor, scope }: Principal, request: Request): Promise<object> {

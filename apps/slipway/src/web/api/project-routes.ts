@@ -13,8 +13,16 @@ const rollBackBody = z.strictObject({
     .describe(
       "The deployment that you expect to be live. If a different one is live, the request has no effect.",
     ),
+  seenCanary: name
+    .nullable()
+    .exactOptional()
+    .describe(
+      "The canary that you saw in `plan.canary`, or null if there was none. If it has ended since, the live version stays live.",
+    ),
   ifRevision,
-  to: name.exactOptional().describe("Default: the previously live deployment."),
+  to: name
+    .exactOptional()
+    .describe("Default: the live deployment during a canary, and the previous one otherwise."),
   reason: reason.exactOptional(),
 });
 
@@ -40,6 +48,9 @@ export function projectRoutes(product: Product): readonly Route[] {
       query: z.strictObject({
         after: duration.exactOptional().describe('How long the project can be restored. Default: "72h".'),
         reason: reason.exactOptional(),
+        ifRevision: ifRevision.describe(
+          "The project's `revision` from `GET /v1/projects`. If it has changed, the request is rejected with 409.",
+        ),
       }),
       status: 202,
       handle: ({ params, query: { after, ...rest }, actor }) =>
@@ -53,25 +64,36 @@ export function projectRoutes(product: Product): readonly Route[] {
       scope: "project",
       handle: ({ params, actor }) => deletions.restore(params.project, actor),
     }),
+    ...rollbackRoutes(product),
     ...environmentRoutes(product),
   ];
 }
 
-function environmentRoutes({ views, environments }: Product): readonly Route[] {
-  const idOf = async ({ project, environment }: Required<PlaceName>, scope: Scope): Promise<string> =>
-    (await views.within(scope).place(project, environment)).environmentId;
+async function environmentIdOf(
+  { views }: Product,
+  { project, environment }: Required<PlaceName>,
+  scope: Scope,
+): Promise<string> {
+  return (await views.within(scope).place(project, environment)).environmentId;
+}
+
+function rollbackRoutes(product: Product): readonly Route[] {
+  const { views, environments } = product;
   return [
     route({
       method: "POST",
       path: "/v1/projects/{project}/environments/{environment}/rollback",
-      summary: "Routes traffic back to an earlier deployment.",
+      summary:
+        "Routes traffic back to an earlier deployment. During a canary, returns to the live deployment.",
       role: "deploy",
       scope: "project",
       body: rollBackBody,
       handle: async ({ params, body, actor, scope }) => {
-        const environmentId = await idOf(params, scope);
+        const environmentId = await environmentIdOf(product, params, scope);
         if (body.to !== undefined) await views.within(scope).requireDeployment(body.to);
-        return environments.rollBack(environmentId, { ...body, actor });
+        return environments.withPlan(environmentId, () =>
+          environments.rollBack(environmentId, { ...body, actor }),
+        );
       },
     }),
     route({
@@ -81,9 +103,15 @@ function environmentRoutes({ views, environments }: Product): readonly Route[] {
       role: "read",
       scope: "project",
       handle: async ({ params, scope }) => ({
-        deployments: await views.rollbackTargets(await idOf(params, scope)),
+        deployments: await views.rollbackTargets(await environmentIdOf(product, params, scope)),
       }),
     }),
+  ];
+}
+
+function environmentRoutes(product: Product): readonly Route[] {
+  const { views, environments } = product;
+  return [
     route({
       method: "POST",
       path: "/v1/projects/{project}/environments/{environment}/stop",
@@ -92,7 +120,7 @@ function environmentRoutes({ views, environments }: Product): readonly Route[] {
       scope: "project",
       ...guardBody,
       handle: async ({ params, body, actor, scope }) =>
-        environments.stop(await idOf(params, scope), actor, body),
+        environments.stop(await environmentIdOf(product, params, scope), actor, body),
     }),
     route({
       method: "POST",
@@ -101,8 +129,12 @@ function environmentRoutes({ views, environments }: Product): readonly Route[] {
       role: "deploy",
       scope: "project",
       ...guardBody,
-      handle: async ({ params, body, actor, scope }) =>
-        environments.wake(await idOf(params, scope), { ...body, actor }),
+      handle: async ({ params, body, actor, scope }) => {
+        const environmentId = await environmentIdOf(product, params, scope);
+        return environments.withPlan(environmentId, () =>
+          environments.wake(environmentId, { ...body, actor }),
+        );
+      },
     }),
     route({
       method: "POST",
@@ -113,7 +145,7 @@ function environmentRoutes({ views, environments }: Product): readonly Route[] {
       scope: "project",
       ...guardBody,
       handle: async ({ params, body, actor, scope }) =>
-        environments.unpin(await idOf(params, scope), actor, body),
+        environments.unpin(await environmentIdOf(product, params, scope), actor, body),
     }),
     route({
       method: "GET",
@@ -121,7 +153,9 @@ function environmentRoutes({ views, environments }: Product): readonly Route[] {
       summary: "Lists the environment's traffic switches, newest first.",
       role: "read",
       scope: "project",
-      handle: async ({ params, scope }) => ({ history: await views.history(await idOf(params, scope)) }),
+      handle: async ({ params, scope }) => ({
+        history: await views.history(await environmentIdOf(product, params, scope)),
+      }),
     }),
   ];
 }

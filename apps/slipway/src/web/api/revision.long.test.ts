@@ -52,6 +52,18 @@ const CHANGES: Readonly<Record<string, Change>> = {
 };
 
 describe("conditional actions", () => {
+  it("does not delete a project that has gained a preview", async () => {
+    await using harness = await ApiHarness.open();
+    const { world, client } = harness;
+    await world.deploy();
+    const guard = async () => ({ ifRevision: (await client.projects())[0].revision });
+    const outdated = await guard();
+    await world.deploy({ environment: "next" });
+    await assert.rejects(client.deleteProject("shop", outdated), { code: "environment_changed" });
+    assert.equal((await client.projects())[0].deletion, undefined);
+    assert.equal((await client.deleteProject("shop", await guard())).isOld, false);
+  });
+
   it("does not cancel a later request for the same deployment", async () => {
     await using harness = await ApiHarness.open();
     const { client, world } = harness;

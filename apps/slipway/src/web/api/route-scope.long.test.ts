@@ -110,6 +110,9 @@ describe("a token that is limited to projects", () => {
       "POST /v1/session": [204, { token: own.made.token }],
       "DELETE /v1/session": [204],
       "GET /v1/openapi.json": [200],
+      "GET /healthz": [200],
+      "GET /readyz": [200],
+      "GET /metrics": [403],
       "GET /status": [200],
       "POST /deploy": [403, { directory: "/vault" }],
       "POST /rollback": [422, { app: OTHER }],
@@ -126,7 +129,7 @@ describe("a token that is limited to projects", () => {
       // An error may echo a name from the request.
       const rest = response.ok ? text : text.replace(new RegExp(`${live}|"${OTHER}\\\\"`), "");
       assert.doesNotMatch(rest, new RegExp(`vault|${projectId}`, "i"), name);
-      if (status === 200 && !/machine|openapi/.test(path)) assert.match(text, /shop/, name);
+      if (status === 200 && !/machine|openapi|healthz|readyz/.test(path)) assert.match(text, /shop/, name);
     }
     const rollback = await ask("POST", "/v1/projects/shop/environments/production/rollback", { to: earlier });
     assert.equal((await rollback.json()).detail, `There is no deployment ${earlier}.`);

@@ -1,4 +1,5 @@
 import { UNDER_WAY } from "../../model/deployment-status.ts";
+import type { Planned } from "../../model/environment-plan.ts";
 import { reasonOf } from "../../model/error-reason.ts";
 import { BUILD_LOG } from "../../model/log-sources.ts";
 import { PRODUCTION } from "../../model/production.ts";
@@ -10,6 +11,7 @@ import { follow, pause } from "../../operations/follow.ts";
 import type { Logs } from "../../operations/logs.ts";
 import type { DeploymentDetail, DeploymentView, Views } from "../../operations/views.ts";
 import { NO_OBJECT, type RefUpdate, type Repositories } from "../../sources/repositories.ts";
+import { displacementLines } from "../../text/plan-report.ts";
 import { printable } from "../../text/printable.ts";
 import { ProgressView } from "../../text/progress-view.ts";
 import { deploymentTitle, endReport } from "../../text/report.ts";
@@ -209,13 +211,14 @@ export class PushDeployments implements PushTarget {
     };
   }
 
-  async #show(begun: Pick<DeploymentView, "id" | "number" | "source">, { say, scope }: Pushed) {
+  async #show(begun: Planned<Pick<DeploymentView, "id" | "number" | "source">>, { say, scope }: Pushed) {
     const { signal, urlOf } = this.#parts;
     const views = this.#parts.views.within(scope);
     const style = styleOf(false);
     const screen = { isTerminal: false, columns: COLUMNS, write: (text: string) => say(printable(text)) };
     const view = new ProgressView({ screen, style, now: () => Date.now() });
     view.print(deploymentTitle(begun, "deploying", style));
+    for (const line of displacementLines(begun.plan)) view.print(line);
     const stopOutput = new AbortController();
     const output = this.#showBuild(begun.id, view, stopOutput.signal);
     const read = (): Promise<DeploymentDetail | undefined> => views.deployment(begun.id);

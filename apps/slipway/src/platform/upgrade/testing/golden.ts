@@ -3,9 +3,8 @@ import { createGunzip } from "node:zlib";
 
 import { unpackTree } from "../../../storage/tar-reader.ts";
 
-const GOLDEN = new URL("golden.tar.gz", import.meta.url);
-
-/** Fills a data directory with data written by Slipway at commit 8fc2ad8. See `make-golden.ts`. */
-export function unpackGolden(directory: string): Promise<void> {
-  return unpackTree(createReadStream(GOLDEN).pipe(createGunzip()), directory);
+/** Fills a data directory with data written by an earlier Slipway. See `make-golden.ts` and `make-canary-golden.ts`. */
+export function unpackGolden(directory: string, name: "golden" | "canary-golden" = "golden"): Promise<void> {
+  const archive = new URL(`${name}.tar.gz`, import.meta.url);
+  return unpackTree(createReadStream(archive).pipe(createGunzip()), directory);
 }

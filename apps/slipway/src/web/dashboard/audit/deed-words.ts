@@ -32,6 +32,7 @@ const DETAILS: Readonly<Record<string, (value: string, shownTime: (ms: number) =
   trigger: (way) => `via ${way}`,
   skipCanary: () => "without a canary",
   from: (before) => `previous: ${before}`,
+  abandoned: (deployments) => `abandoned: ${deployments}`,
   dueAt: (time, shownTime) => `permanent deletion: ${shownTime(Number(time))}`,
 };
 

@@ -2,7 +2,8 @@
 import { Badge, Name, shownCount, type State } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import type { Verdict, VersionEvidence } from "../../../model/canary-verdict.ts";
+import type { VersionEvidence } from "../../../model/canary-evidence.ts";
+import type { Verdict } from "../../../model/canary-verdict.ts";
 import type { RegionEvidence } from "../../../model/canary.ts";
 
 const VERDICTS: Readonly<Record<Verdict, State>> = {
@@ -17,6 +18,12 @@ const ROWS: readonly (readonly [name: string, value: (version: VersionEvidence) 
   ["Requests", ({ requests }) => shownCount(requests)],
   ["Server errors", (version) => `${shownCount(version.serverErrors)} (${version.serverErrorPercent}%)`],
   ["Client errors", (version) => `${shownCount(version.clientErrors)} (${version.clientErrorPercent}%)`],
+  [
+    "Incomplete responses",
+    ({ incomplete, incompletePercent }) =>
+      incomplete === undefined ? "–" : `${shownCount(incomplete)} (${incompletePercent}%)`,
+  ],
+  ["Requests not compared", ({ excluded = 0 }) => shownCount(excluded)],
   ["Latency p50", ({ latency }) => milliseconds(latency?.p50)],
   ["Latency p90", ({ latency }) => milliseconds(latency?.p90)],
   ["Latency p99", ({ latency }) => milliseconds(latency?.p99)],

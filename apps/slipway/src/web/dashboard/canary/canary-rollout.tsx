@@ -1,7 +1,18 @@
 /** Shows a canary rollout: its state, its share of traffic, and its steps with their evidence. */
-import { Badge, Facts, linkTo, Name, Section, shownDuration, type Fact, type State } from "@holdfast/ui";
+import {
+  Badge,
+  Facts,
+  linkTo,
+  Name,
+  Section,
+  shownDuration,
+  shownMoment,
+  type Fact,
+  type State,
+} from "@holdfast/ui";
 import type { JSX } from "preact";
 
+import { failureRatesText } from "../../../model/canary-evidence.ts";
 import type { CanaryStepView, CanaryView } from "../../../operations/canary-view.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
 import { useCanaryControls } from "./canary-actions.tsx";
@@ -20,6 +31,7 @@ const STATES: Readonly<Record<CanaryView["state"], State>> = {
   skipped: { word: "Skipped", mark: "note" },
 };
 const NOT_RUN: State = { word: "Not run", mark: "stopped" };
+const NO_VERDICT: State = { word: "No verdict", mark: "warn" };
 const SECOND_MS = 1_000;
 
 type PlaceProps = { readonly project: string; readonly environment: EnvironmentView };
@@ -61,7 +73,8 @@ export function CanaryRollout({ project, environment, canary, hasLink = false }:
   );
 }
 
-function factsOf({ deployment, baseline, percent, steps }: CanaryView, hasLink: boolean): readonly Fact[] {
+function factsOf(canary: CanaryView, hasLink: boolean): readonly Fact[] {
+  const { deployment, baseline, percent, steps, deadline, beforeRelease } = canary;
   const link = (id: string): JSX.Element => (
     <a href={linkTo(["deployments", id])}>
       <Name>{id}</Name>
@@ -70,6 +83,7 @@ function factsOf({ deployment, baseline, percent, steps }: CanaryView, hasLink: 
   const versions: readonly Fact[] = [
     ["Canary", hasLink ? link(deployment) : undefined],
     ["Compared with", baseline && link(baseline)],
+    ["Before the release command", beforeRelease && historyText(beforeRelease)],
   ];
   if (!steps.some(({ status }) => status === "running")) return versions;
   const shares = new Map(Object.entries(percent));
@@ -79,7 +93,17 @@ function factsOf({ deployment, baseline, percent, steps }: CanaryView, hasLink: 
     ...versions,
     ...regions.map((region): Fact => [`Canary traffic in ${region}`, `${shares.get(region) ?? 0}%`]),
     ["Time left", leftMs === 0 ? undefined : `At least ${shownDuration(leftMs)}`],
+    ["Step deadline", canary.state === "waiting" ? deadline && deadlineText(deadline) : undefined],
   ];
+}
+
+function historyText(history: NonNullable<CanaryView["beforeRelease"]>): string {
+  return history.requests === 0 ? "No requests" : failureRatesText(history);
+}
+
+function deadlineText({ at, result }: NonNullable<CanaryView["deadline"]>): string {
+  const outcome = result === "rollback" ? "the canary is rolled back" : "the rollout continues";
+  return `${shownMoment(at, Date.now())}. If nothing changes, ${outcome} then.`;
 }
 
 /** The time is not counted down in the browser, because a step advances only while the canary receives requests. */
@@ -112,7 +136,7 @@ function Step({ step, rollout }: StepProps): JSX.Element {
           {leftMs > 0 && `, ${shownDuration(leftMs)} left`}
         </small>
       </span>
-      <Badge {...state} />
+      <Badge {...(step.isInconclusive ? NO_VERDICT : state)} />
       {evidence.length > 0 && (
         <details open={isCurrent}>
           <summary>Evidence</summary>

@@ -95,12 +95,19 @@ describe("a canary rollout in the dashboard", IN_BROWSER, () => {
     assert.deepEqual([(await own.view(canary)).state, own.split], ["aborted", undefined]);
   });
 
-  test("the dialogs name the work that an abort releases and that a promotion supersedes", async () => {
-    const { number } = await harness.world.views.deployment(canary);
-    const newer = await harness.world.deploy();
+  test("the dialogs name the work that an abort holds and that a promotion supersedes", async () => {
+    const { world } = harness;
+    const { builder, regions } = world.machine;
+    // A deployment without a canary does not yield to a later rollout.
+    await own.canaries.act("abort", canary, { actor: "ada" });
+    const earlier = await world.begin({ skipCanary: true });
+    regions[0].slow.add(earlier);
+    await until(() => builder.builds.at(-1)?.deployment === earlier, "the build");
+    const { number } = await world.views.deployment(earlier);
+    const newer = await world.deploy();
     await until(() => own.split?.deployment === newer, "the newer rollout");
     for (const [action, consequence] of [
-      ["Abort…", "After the cancellation, it can go live automatically."],
+      ["Abort…", "It will be held, and goes live only if you promote it."],
       ["Promote…", "This action supersedes it."],
     ]) {
       const page = await harness.open(PROJECT);
@@ -110,6 +117,48 @@ describe("a canary rollout in the dashboard", IN_BROWSER, () => {
         .getByText(`Deployment #${number} is in flight. ${consequence}`)
         .waitFor();
     }
+    await world.deployments.cancel(earlier, "ada");
+  });
+
+  test("the page shows the plan, and a rollback returns to the live version", async () => {
+    const { live, liveNumber } = await harness.world.production();
+    const page = await harness.open(PROJECT);
+    const plan = page.getByRole("region", { name: "Plan" });
+    await plan.getByText(`${canary}, if its canary rollout succeeds`).waitFor();
+    await press(page, "Roll back…");
+    const dialog = page.getByRole("dialog", { name: `Roll back to #${liveNumber}?` });
+    await dialog.getByText("Its canary rollout ends and does not resume.").waitFor();
+    await press(dialog, "Roll back");
+    await plan.waitFor({ state: "detached" });
+    assert.deepEqual([own.live, own.split], [live, undefined]);
+  });
+
+  test("a rollback that a gateway drops is not reported as successful", async () => {
+    const page = await harness.open(PROJECT);
+    await page.route("**/rollback", (route) => route.fulfill({ status: 502, body: "Bad gateway" }));
+    await press(page, "Roll back…");
+    await press(page.getByRole("dialog"), "Roll back");
+    await says(page, /Rolling back to #\d+ has not taken effect/);
+    assert.equal(own.split?.deployment, canary);
+  });
+
+  test("a promotion of the live version after a rollback says that it ends the canary", async () => {
+    const { world } = harness;
+    const { id, live } = await world.production();
+    await own.canaries.act("promote", canary, { actor: "ada" });
+    await world.environments.rollBack(id, { actor: "ada" });
+    const newer = await world.deploy();
+    await until(() => own.split?.deployment === newer, "the newer rollout");
+    const page = await harness.open(`/deployments/${live}`);
+    await page.route("**/promote", async (route) => {
+      await route.fetch();
+      await route.abort();
+    });
+    await press(page, "Promote…");
+    await page.getByRole("dialog").getByText("Its canary rollout ends and does not resume.").waitFor();
+    await press(page.getByRole("dialog"), "Promote");
+    await says(page, /Promoting the deployment succeeded/);
+    assert.deepEqual([own.live, own.split], [live, undefined]);
   });
 
   test("an action on an outdated page does not affect a newer rollout", async () => {

@@ -10,12 +10,13 @@ import { Doing, isBusy } from "../parts/doing.tsx";
 import { HostList } from "../parts/host-list.tsx";
 
 export function DeleteProject({
-  project: { name, environments },
+  project: { name, environments, revision },
 }: {
   readonly project: ProjectView;
 }): JSX.Element {
   const { deed, perform } = useDeed(`project ${name}`);
-  const [isAsked, setIsAsked] = useState(false);
+  /** The revision at which the user opened the dialog. */
+  const [seen, setSeen] = useState<string>();
   const [typed, setTyped] = useState("");
   const hosts = environments.flatMap((environment) => environment.hosts);
   const previews = environments.length - 1;
@@ -23,12 +24,12 @@ export function DeleteProject({
     <section class="card delete">
       <Explanation />
       <ForRole needs="admin">
-        <button class="final" disabled={isBusy(deed)} onClick={() => setIsAsked(true)}>
+        <button class="final" disabled={isBusy(deed)} onClick={() => setSeen(revision)}>
           {isBusy(deed) ? `${deed?.words}…` : "Delete project…"}
         </button>
       </ForRole>
       {!isBusy(deed) && <Doing deed={deed} />}
-      {isAsked && (
+      {seen !== undefined && (
         <Question
           title={`Delete ${name}?`}
           yes="Delete"
@@ -39,7 +40,7 @@ export function DeleteProject({
           onYes={(reason) =>
             perform(
               `Deleting ${name}`,
-              (api) => api.deleteProject(name, reason === undefined ? {} : { reason }),
+              (api) => api.deleteProject(name, { ifRevision: seen, ...(reason !== undefined && { reason }) }),
               {
                 check: async (api) =>
                   (await api.projects()).every((each) => each.name !== name || each.deletion !== undefined),
@@ -47,7 +48,7 @@ export function DeleteProject({
             )
           }
           onEnd={() => {
-            setIsAsked(false);
+            setSeen(undefined);
             setTyped("");
           }}
         >

@@ -36,7 +36,7 @@ const OFFERS: Readonly<Record<DeploymentAction, Offer>> = {
     name: "Promote…",
     does: ({ isLive, environment }) =>
       isLive
-        ? "Keeps this deployment live, and lifts the hold that the rollback set."
+        ? "Keeps this deployment live. Ends the canary if there is one, and otherwise lifts the hold that the rollback set."
         : `Routes ${environment} traffic to this deployment.`,
     words: "Promoting the deployment",
   },
@@ -87,10 +87,12 @@ type ActionsProps = { readonly deployment: DeploymentDetail; readonly environmen
 function keeping(perform: Perform, words: string, { deployment, environment }: ActionsProps): GuardedAction {
   const { id, project } = deployment;
   const place = { project, environment: environment.name };
+  // During a canary, the promotion ends the rollout and leaves the hold in place.
+  const endsCanary = environment.plan.canary !== undefined;
   return {
     ...confirmation("promote", deployment),
     impact: {
-      deployments: environment.held === undefined ? "held" : "released",
+      deployments: endsCanary || environment.held === undefined ? "held" : "released",
       supersedes: "requests",
       target: id,
     },
@@ -99,7 +101,7 @@ function keeping(perform: Perform, words: string, { deployment, environment }: A
         ...place,
         target: id,
         send: (api) => api.promote(id, guard),
-        isDone: ({ held }) => held === undefined,
+        isDone: ({ held, plan }) => (endsCanary ? plan.canary : held) === undefined,
       }),
   };
 }

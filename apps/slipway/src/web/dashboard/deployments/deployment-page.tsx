@@ -71,7 +71,7 @@ export function DeploymentPage({ id, query }: DeploymentPageProps): JSX.Element 
       <RolledBack deployment={deployment} class="notice retry" />
       <Failure deployment={deployment} />
       <InternalError deployment={deployment} />
-      {deployment.notes?.map((note) => (
+      {[deployment.notes ?? [], deployment.filesWarning ?? []].flat().map((note) => (
         <p key={note} class="notice">
           <Name>{note}</Name>
         </p>

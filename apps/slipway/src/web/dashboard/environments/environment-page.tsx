@@ -24,6 +24,7 @@ import { Held } from "./held.tsx";
 import { History } from "./history.tsx";
 import { LiveLogs } from "./live-logs.tsx";
 import { LiveVersion, NothingLive } from "./live-version.tsx";
+import { Plan } from "./plan.tsx";
 import { RecentDeployments } from "./recent-deployments.tsx";
 import { Requests } from "./requests.tsx";
 import { Variables } from "./variables.tsx";
@@ -91,6 +92,7 @@ export function EnvironmentPage({ project, environment, tab, query }: Environmen
         <ServerErrors project={project} />
       )}
       <DeletionNotice project={found} />
+      <Plan environment={place} />
       <Requests environment={place} />
       <FailedSwitches environment={place} />
       <Held project={project} environment={place} />

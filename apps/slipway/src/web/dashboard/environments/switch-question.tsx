@@ -61,6 +61,8 @@ function Switch({ kind, project, environment, seen, targets, error, onEnd }: Swi
       target: target.id,
       send: (api) =>
         isRollback ? api.rollBack(place, { ...body, to: target.id }) : api.promote(target.id, body),
+      // During a canary, the target is already live, so only the end of the rollout shows that the rollback took effect.
+      ...(isRollback && target.isLive && { isDone: ({ plan }) => plan.canary === undefined }),
     });
   };
   return (
@@ -105,7 +107,10 @@ function Effects({ environment: { hosts, liveNumber }, target }: EffectsProps): 
       </p>
       <HostList hosts={hosts} />
       <p class="more">
+        {target?.isLive === true &&
+          `#${target.number} is already live, and gets the canary's share of the traffic back. `}
         {liveNumber !== undefined &&
+          target?.isLive !== true &&
           `They currently route to #${liveNumber}, which keeps running until its in-flight requests finish. `}
         {target?.status === "stopped" &&
           `#${target.number} is stopped and will be started first. Until it is healthy, traffic stays on the current version. If the application has persistent files, requests are held instead. `}

@@ -22,11 +22,13 @@ const CONSEQUENCES = {
   released: "Without the hold, it can go live automatically.",
 };
 
+const HELD = "It will be held, and goes live only if you promote it.";
+const CANARY_ENDS = `Its canary rollout ends and does not resume. ${HELD}`;
 const RESUMES = "After the cancellation, it can take effect.";
 const OVERRULED = "An earlier stop or promotion holds it, so it goes live only if you promote it.";
 
 export function warningsOf(environment: EnvironmentView, impact: Impact): readonly string[] {
-  const { inFlight = [], requests = [], isStopping = false, held } = environment;
+  const { inFlight = [], requests = [], isStopping = false, held, plan } = environment;
   const { deployments, supersedes, target } = impact;
   if (impact.cancels !== undefined) return cancellationWarnings(environment, impact.cancels);
   if (impact.promotes !== undefined) return promotionWarnings(environment, impact.promotes);
@@ -41,12 +43,13 @@ export function warningsOf(environment: EnvironmentView, impact: Impact): readon
   if (supersedes !== undefined && isStopping)
     warnings.push("A stop is in flight. This action supersedes it.");
   if (deployments !== undefined) {
-    for (const { number, isOverruled = false } of inFlight) {
+    for (const { id, number, isOverruled = false } of inFlight) {
       if (deployments === "released" && number > (held?.upTo ?? 0)) continue;
       let consequence = CONSEQUENCES[deployments];
       if (deployments === "released" && supersedes === undefined)
         consequence =
           pendingHold(environment, requests, number) ?? (isStopping ? holdBy("stop") : consequence);
+      if (deployments === "held" && id === plan.canary) consequence = CANARY_ENDS;
       if (isOverruled && deployments !== "superseded") consequence = OVERRULED;
       warnings.push(`Deployment #${number} is in flight. ${consequence}`);
     }
@@ -74,7 +77,7 @@ function promotionWarnings(environment: EnvironmentView, id: string): readonly s
 
 /** Names the work that can resume after a cancellation. */
 function cancellationWarnings(environment: EnvironmentView, id: string): readonly string[] {
-  const { inFlight = [], requests = [], isStopping = false, held } = environment;
+  const { inFlight = [], requests = [], isStopping = false, held, plan, canary } = environment;
   const position = requests.findLastIndex(({ deployment }) => deployment === id);
   const own = inFlight.find((deployment) => deployment.id === id);
   // Nothing waits for a restart that traffic has caused.
@@ -88,10 +91,14 @@ function cancellationWarnings(environment: EnvironmentView, id: string): readonl
   );
   if (isStopping) warnings.push(`A stop is in flight. ${RESUMES}`);
   const remaining = requests.filter(({ deployment }) => deployment !== id);
-  for (const { number, isOverruled = false } of inFlight) {
+  for (const { id: other, number, isOverruled = false } of inFlight) {
+    if (plan.abandoned.some(({ deployment }) => deployment === other)) continue;
     if (isOverruled || number <= (held?.upTo ?? 0) || number >= (own?.number ?? Infinity)) continue;
     const consequence =
-      pendingHold(environment, remaining, number) ?? "After the cancellation, it can go live automatically.";
+      canary?.deployment === id
+        ? HELD
+        : (pendingHold(environment, remaining, number) ??
+          "After the cancellation, it can go live automatically.");
     warnings.push(`Deployment #${number} is in flight. ${consequence}`);
   }
   return warnings;

@@ -1,0 +1,214 @@
+/** Runs an environment's state machine on the database: derives the state from the rows, and stores the state's changes. */
+
+import { endCanary, parseCanary } from "../model/canary.ts";
+import { UNDER_WAY } from "../model/deployment-status.ts";
+import { decide, type EventName, type InputOf, type OutcomeOf } from "../model/environment-machine.ts";
+import {
+  deploymentIn,
+  requestIn,
+  type DeploymentState,
+  type EnvironmentState,
+  type RequestState,
+  type Rollout,
+} from "../model/environment-state.ts";
+import { readCanary, writeCanary } from "./canaries.ts";
+import type { Change, Reader } from "./database.ts";
+import { appendEvent } from "./event-log.ts";
+import { requestsOf, type RequestRow } from "./requests.ts";
+import { transition } from "./transition.ts";
+
+/**
+ * Locks the environment's row. This must be the first statement of any transaction whose decision depends on the live
+ * deployment. If the database runs transactions concurrently, the statement waits for other transactions that hold the lock,
+ * so that subsequent reads see their writes.
+ */
+export async function lockEnvironment(change: Change, environment: string): Promise<void> {
+  await change
+    .updateTable("environment")
+    .set((row) => ({ routeVersion: row("routeVersion", "+", 0) }))
+    .where("id", "=", environment)
+    .execute();
+}
+
+/** Applies an event to the environment in the caller's transaction, and returns the outcome. */
+export async function dispatch<Name extends EventName>(
+  change: Change,
+  environment: string,
+  event: Name,
+  input: InputOf<Name>,
+  at: number,
+): Promise<OutcomeOf<Name>> {
+  await lockEnvironment(change, environment);
+  const named: { readonly deployment?: string } = { ...(input as object | undefined) };
+  const before = await readState(change, environment, named.deployment);
+  const { state, outcome } = decide(before, event, input, at);
+  await storeEnvironment(change, environment, before, state);
+  for (const deployment of state.deployments)
+    await storeDeployment(change, deploymentIn(before, deployment.id) ?? deployment, deployment, at);
+  const isListChanged = await storeRequests(change, environment, before, state);
+  const isOverruled = state.overruledUpTo !== before.overruledUpTo && state.live === before.live;
+  if (isListChanged || isOverruled) await announce(change, environment, at);
+  return outcome;
+}
+
+/**
+ * Returns the environment's state, including the deployment `named`. A request can briefly outlive its environment, so a
+ * deleted environment has a state without deployments.
+ */
+export async function readState(
+  reader: Reader,
+  environment: string,
+  named?: string,
+): Promise<EnvironmentState> {
+  const requests = await requestsOf(reader, environment);
+  const row = await reader
+    .selectFrom("environment")
+    .selectAll()
+    .where("id", "=", environment)
+    .executeTakeFirst();
+  const ids = [row?.liveId ?? "", named ?? "", ...requests.flatMap(({ deploymentId }) => deploymentId ?? [])];
+  const deployments = await reader
+    .selectFrom("deployment")
+    .select([
+      "id",
+      "number",
+      "actor",
+      "createdAt",
+      "status",
+      "sourceDigest",
+      "liveAt",
+      "supersededBy",
+      "canary",
+    ])
+    .where("environmentId", "=", environment)
+    .where((where) => where("status", "in", UNDER_WAY).or("id", "in", ids))
+    .orderBy("number")
+    .execute();
+  return {
+    live: row?.liveId ?? undefined,
+    isStopped: row?.isStopped === 1,
+    replacing: row?.replacingId ?? undefined,
+    latestNumber: row?.latestNumber ?? 0,
+    hold:
+      row === undefined || row.heldUpTo === null
+        ? undefined
+        : {
+            upTo: row.heldUpTo,
+            actor: row.heldBy ?? "",
+            reason: row.heldReason ?? undefined,
+            at: row.heldAt ?? 0,
+          },
+    overruledUpTo: row?.overruledUpTo ?? 0,
+    deployments: deployments.map(({ sourceDigest, liveAt, supersededBy, canary, ...columns }) => ({
+      ...columns,
+      source: sourceDigest ?? undefined,
+      wasLive: liveAt !== null,
+      supersededBy: supersededBy ?? undefined,
+      rollout: requests.some(({ id }) => id === columns.id) ? rolloutOf(canary) : undefined,
+    })),
+    requests: requests.map(requestOf),
+  };
+}
+
+function requestOf(row: RequestRow): RequestState {
+  const { environmentId: _environment, invocationId: _invocation, ...columns } = row;
+  return { ...columns, isQueued: row.isQueued === 1, wantsRelease: row.wantsRelease === 1 };
+}
+
+function rolloutOf(text: string | null): Rollout | undefined {
+  const canary = parseCanary(text);
+  if (canary === undefined) return undefined;
+  const { state, baseline, reason, isWithdrawn } = canary;
+  return state === "skipped" ? undefined : { state, baseline, reason, isWithdrawn };
+}
+
+async function storeEnvironment(
+  change: Change,
+  id: string,
+  before: EnvironmentState,
+  after: EnvironmentState,
+): Promise<void> {
+  const columnsOf = ({ live, isStopped, hold, overruledUpTo }: EnvironmentState) => ({
+    liveId: live ?? null,
+    isStopped: Number(isStopped),
+    heldUpTo: hold?.upTo ?? null,
+    heldBy: hold?.actor ?? null,
+    heldReason: hold?.reason ?? null,
+    heldAt: hold?.at ?? null,
+    overruledUpTo,
+  });
+  if (isSame(columnsOf(before), columnsOf(after))) return;
+  await change.updateTable("environment").set(columnsOf(after)).where("id", "=", id).execute();
+}
+
+async function storeDeployment(
+  change: Change,
+  before: DeploymentState,
+  { id, status, failure, supersededBy, rollout }: DeploymentState,
+  at: number,
+): Promise<void> {
+  if (supersededBy !== before.supersededBy) {
+    const columns = { supersededBy: supersededBy ?? null };
+    await change.updateTable("deployment").set(columns).where("id", "=", id).execute();
+  }
+  if (status !== before.status) {
+    const cause =
+      failure !== undefined
+        ? { failure }
+        : status === "superseded" && supersededBy !== undefined && { supersededBy };
+    if (!(await transition(change, { deployment: id, from: [before.status], to: status, at, ...cause })))
+      throw new Error(`The status of ${id} was changed concurrently.`);
+  }
+  const canary = rollout === before.rollout ? undefined : await readCanary(change, id);
+  if (canary === undefined || rollout === undefined) return;
+  if (rollout.state === canary.state) return writeCanary(change, id, { ...canary, isWithdrawn: true });
+  endCanary(canary, rollout.state, rollout.reason ?? "");
+  await writeCanary(change, id, canary, at);
+}
+
+/** Returns true if a request other than a deployment was added or removed. */
+async function storeRequests(
+  change: Change,
+  environmentId: string,
+  before: EnvironmentState,
+  after: EnvironmentState,
+): Promise<boolean> {
+  const columnsOf = ({ claimsAt, isQueued, wantsRelease, releasingSince, endedAs }: RequestState) => ({
+    claimsAt,
+    isQueued: Number(isQueued),
+    wantsRelease: Number(wantsRelease),
+    releasingSince,
+    endedAs,
+  });
+  const removed = before.requests.filter(({ id }) => requestIn(after, id) === undefined);
+  const added: RequestState[] = [];
+  for (const { id } of removed) await change.deleteFrom("request").where("id", "=", id).execute();
+  for (const request of after.requests) {
+    const stored = requestIn(before, request.id);
+    const columns = columnsOf(request);
+    if (stored === undefined) {
+      added.push(request);
+      await change
+        .insertInto("request")
+        .values({ ...request, ...columns, environmentId })
+        .execute();
+    } else if (!isSame(columnsOf(stored), columns))
+      await change.updateTable("request").set(columns).where("id", "=", request.id).execute();
+  }
+  return [...added, ...removed].some(({ kind }) => kind !== "deploy");
+}
+
+function isSame<Columns extends object>(one: Columns, other: Columns): boolean {
+  return (Object.keys(one) as (keyof Columns)[]).every((name) => one[name] === other[name]);
+}
+
+/** Appends an event that makes dashboard pages reload the environment. */
+async function announce(change: Change, environmentId: string, at: number): Promise<void> {
+  const row = await change
+    .selectFrom("environment")
+    .select("projectId")
+    .where("id", "=", environmentId)
+    .executeTakeFirst();
+  if (row === undefined) return;
+  await appendEvent(change, { at, ...row, environmentId, kind: "environment", detail: { requests: true } });
+}

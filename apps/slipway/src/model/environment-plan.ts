@@ -1,0 +1,115 @@
+/** Derives an environment's plan from its state: what is live, what will be live, and what is abandoned. */
+
+import { UNDER_WAY } from "./deployment-status.ts";
+import {
+  comparePositions,
+  deploymentIn,
+  hasRolloutFailed,
+  requestIn,
+  type DeploymentState,
+  type EnvironmentState,
+  type RequestKind,
+} from "./environment-state.ts";
+import { deployRequest, isObsolete, keepsLiveVersion } from "./request-order.ts";
+
+/** A deployment or another request in flight. */
+export interface PlannedRequest {
+  readonly kind: RequestKind;
+  /** The deployment that the request makes live. Absent for a stop or a removal. */
+  readonly deployment?: string;
+}
+
+export interface EnvironmentPlan {
+  readonly live?: string;
+  readonly isStopped?: true;
+  /** The deployment whose canary rollout is starting or running. A rollback ends this rollout and keeps the live version. */
+  readonly canary?: string;
+  /** The request that determines the final state if nothing fails. */
+  readonly next?: PlannedRequest;
+  /** The other requests in flight, oldest first. They have no lasting effect if `next` succeeds. */
+  readonly replaced: readonly PlannedRequest[];
+  /** The requests that will not take effect, even if `next` fails. */
+  readonly abandoned: readonly PlannedRequest[];
+}
+
+/** A command's result. `plan` is absent if the command was a repetition, or if an older Slipway version responded. */
+export type Planned<Result> = Result & { readonly plan?: EnvironmentPlan };
+
+export function planOf(state: EnvironmentState): EnvironmentPlan {
+  const inFlight = newDeployments(state);
+  const viable = inFlight.filter((each) => canGoLive(state, each));
+  const requests = [
+    ...viable.map(({ id, number }) => ({
+      kind: "deploy" as const,
+      deploymentId: id,
+      afterNumber: number,
+      sequence: 0,
+    })),
+    ...state.requests.filter(({ kind, endedAs }) => kind !== "deploy" && endedAs === null),
+  ].toSorted(comparePositions);
+  const next = requests.find(({ kind }, index) =>
+    requests.slice(index + 1).every((later) => {
+      if (!keepsLiveVersion(state, later)) return false;
+      return later.kind === "wake" ? kind !== "stop" : kind === "deploy";
+    }),
+  );
+  const planned = ({ kind, deploymentId }: (typeof requests)[number]): PlannedRequest => ({
+    kind,
+    ...(deploymentId !== null && { deployment: deploymentId }),
+  });
+  const canary = canaryOf(state);
+  return {
+    ...(state.live !== undefined && { live: state.live }),
+    ...(state.isStopped && { isStopped: true }),
+    ...(canary !== undefined && { canary }),
+    ...(next !== undefined && { next: planned(next) }),
+    replaced: requests.filter((each) => each !== next && !keepsLiveVersion(state, each)).map(planned),
+    abandoned: inFlight
+      .filter((each) => !viable.includes(each))
+      .map(({ id }) => ({ kind: "deploy", deployment: id })),
+  };
+}
+
+/** Returns the plan that results from a command. Its `abandoned` lists the requests of `before` that were given up since. */
+export function planAfter(before: EnvironmentPlan, after: EnvironmentPlan): EnvironmentPlan {
+  const requestsOf = ({ replaced, next }: EnvironmentPlan): readonly PlannedRequest[] =>
+    next === undefined ? replaced : [...replaced, next];
+  const remaining = requestsOf(after);
+  const abandoned = requestsOf(before).filter(({ kind, deployment }) => {
+    const hasTakenEffect = deployment === undefined ? after.isStopped === true : deployment === after.live;
+    return !hasTakenEffect && !remaining.some((each) => each.kind === kind && each.deployment === deployment);
+  });
+  return { ...after, abandoned };
+}
+
+/** See `EnvironmentPlan.canary`. */
+export function canaryOf(state: EnvironmentState): string | undefined {
+  return newDeployments(state).findLast((each) => each.rollout !== undefined && canGoLive(state, each))?.id;
+}
+
+/**
+ * Returns the deployment that the plan makes live, if its source may differ from that of the live version. A redeployment of
+ * the live version would abandon that source, so the user must say which one to redeploy.
+ */
+export function competingSource(state: EnvironmentState): string | undefined {
+  const live = deploymentIn(state, state.live);
+  const next = deploymentIn(state, planOf(state).next?.deployment);
+  if (live === undefined || next === undefined || next === live) return undefined;
+  return next.source !== undefined && next.source === live.source ? undefined : next.id;
+}
+
+/** A version that a rollback, promotion or restart is starting has the same statuses as a new deployment. */
+function newDeployments({ deployments, requests }: EnvironmentState): readonly DeploymentState[] {
+  return deployments.filter(
+    ({ id, status, wasLive }) =>
+      UNDER_WAY.includes(status) &&
+      !wasLive &&
+      requests.every(({ kind, deploymentId }) => kind === "deploy" || deploymentId !== id),
+  );
+}
+
+function canGoLive(state: EnvironmentState, { id, rollout }: DeploymentState): boolean {
+  // A deployment has no request until it has been built.
+  const hasEnded = (requestIn(state, id)?.endedAs ?? null) !== null;
+  return !hasEnded && !hasRolloutFailed(rollout) && !isObsolete(state, deployRequest(id));
+}

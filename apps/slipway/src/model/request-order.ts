@@ -1,0 +1,170 @@
+/**
+ * Determines from an environment's state which request may proceed, and which release command may run.
+ *
+ * A request's position is fixed by the transaction that accepts it. An earlier request yields to a later one by stopping
+ * whatever it has started and waiting. If the later request succeeds, the earlier request ends. If the later request fails
+ * or is cancelled, the earlier request resumes, unless it is a canary.
+ */
+
+import { decideActivation, type Decision } from "./activation.ts";
+import { isFinal, UNDER_WAY } from "./deployment-status.ts";
+import {
+  deploymentIn,
+  hasRolloutFailed,
+  isInFlight,
+  isLater,
+  requestIn,
+  type ActivationRequest,
+  type EnvironmentState,
+  type RequestState,
+} from "./environment-state.ts";
+
+export interface Standing {
+  /** "first": the request may proceed. "behind": it must yield to a later request. "over": it will not switch traffic. */
+  readonly state: "first" | "behind" | "over";
+  /** The requests to yield to, oldest first. Empty unless `state` is "behind". */
+  readonly later: readonly RequestState[];
+  /**
+   * The time at which the request will have to yield if the later requests are still pending. Set only if `state` is
+   * "first".
+   */
+  readonly recheckAt?: number;
+}
+
+/** Returns the request with which a new deployment goes live. */
+export function deployRequest(deployment: string): ActivationRequest {
+  return { id: deployment, kind: "deploy", deployment, actor: "deployment", isRecorded: true };
+}
+
+/** Returns the result that the request's traffic switch would have now. Returns undefined if its deployment was deleted. */
+export function foresee(state: EnvironmentState, request: ActivationRequest): Decision | undefined {
+  const target = deploymentIn(state, request.deployment);
+  if (target === undefined) return undefined;
+  return decideActivation({
+    kind: request.kind,
+    seen: request.seen,
+    target,
+    live: deploymentIn(state, state.live),
+    heldUpTo: state.hold?.upTo,
+    overruledUpTo: state.overruledUpTo,
+  });
+}
+
+/** Determines whether a request may continue. */
+export function standingOf(state: EnvironmentState, request: ActivationRequest, now: number): Standing {
+  const pending = state.requests.filter(({ endedAs }) => endedAs === null);
+  const own = pending.find(({ id }) => id === request.id);
+  if ((request.isRecorded === true && own === undefined) || isObsolete(state, request))
+    return { state: "over", later: [] };
+  // A rollout can last for hours, so only another canary yields to it. Any other request continues, and the rollout restarts
+  // if that request replaces its baseline.
+  const isCanary = deploymentIn(state, request.id)?.rollout !== undefined;
+  const others = pending.filter(
+    (each) => (own === undefined || isLater(each, own)) && (isCanary || !isRollingOut(state, each)),
+  );
+  // A restart does not change which version is live, so it yields only to requests that need the environment's exclusive
+  // handler.
+  const yieldsAt = ({ isQueued, claimsAt }: RequestState): number =>
+    isQueued ? now : request.kind === "wake" ? Infinity : (claimsAt ?? Infinity);
+  const later = others.filter((each) => yieldsAt(each) <= now);
+  if (later.length > 0) return { state: "behind", later };
+  const recheckAt = Math.min(...others.map(yieldsAt));
+  return { state: "first", later, ...(recheckAt !== Infinity && { recheckAt }) };
+}
+
+function isRollingOut(state: EnvironmentState, { id }: RequestState): boolean {
+  const rollout = deploymentIn(state, id)?.rollout;
+  return rollout?.state === "running" || hasRolloutFailed(rollout);
+}
+
+/** Returns true if the request can no longer switch traffic, regardless of the other requests in flight. */
+export function isObsolete(state: EnvironmentState, request: ActivationRequest): boolean {
+  const status = deploymentIn(state, request.deployment)?.status;
+  if (status === undefined || isFinal(status)) return true;
+  // Only a user may restart an environment that a user has stopped.
+  if (request.kind === "wake" && request.isRecorded !== true && state.isStopped) return true;
+  const decision = foresee(state, request);
+  if (request.kind === "deploy") return decision !== "switch" || !UNDER_WAY.includes(status);
+  return decision === "superseded" || (decision === "unchanged" && request.kind !== "wake");
+}
+
+/** Returns true if the request only restarts or confirms the live version. Earlier deployments continue after it. */
+export function keepsLiveVersion(
+  { live }: EnvironmentState,
+  { kind, deploymentId }: Pick<RequestState, "kind" | "deploymentId">,
+): boolean {
+  return kind === "wake" || (kind === "promote" && deploymentId === live);
+}
+
+/** Returns true if a canary may receive traffic: it need not yield, and neither version has been stopped or replaced. */
+export function canCompare(state: EnvironmentState, id: string, now: number): boolean {
+  const deployment = deploymentIn(state, id);
+  if (deployment?.status !== "verifying" || deployment.rollout?.baseline !== state.live) return false;
+  return !state.isStopped && standingOf(state, deployRequest(id), now).state === "first";
+}
+
+/** Returns the promotions, rollbacks and restarts in flight that would start the deployment. */
+export function requestsFor(state: EnvironmentState, deployment: string): readonly RequestState[] {
+  return state.requests.filter(
+    (each) => each.deploymentId === deployment && each.kind !== "deploy" && isInFlight(each),
+  );
+}
+
+/** Returns the requests that precede request `id` and are currently starting a different deployment. */
+export function earlierStarts(state: EnvironmentState, id: string): readonly RequestState[] {
+  const own = requestIn(state, id);
+  if (own === undefined) return [];
+  return state.requests.filter((each) => {
+    const status = deploymentIn(state, each.deploymentId)?.status;
+    if (each.kind === "wake" || (status !== "deploying" && status !== "verifying")) return false;
+    return isLater(own, each) && each.deploymentId !== own.deploymentId;
+  });
+}
+
+/**
+ * Returns the request that the release command of request `id` must wait for. The newest waiting command runs first. No
+ * command starts while a later request is starting, because an older migration could undo a newer one.
+ */
+export function releaseAhead(state: EnvironmentState, id: string): RequestState | undefined {
+  const own = requestIn(state, id);
+  if (own === undefined || own.releasingSince !== null) return undefined;
+  return (
+    state.requests.find(({ releasingSince }) => releasingSince !== null) ??
+    state.requests.find(
+      (each) => (each.wantsRelease || each.claimsAt !== null) && each.endedAs === null && isLater(each, own),
+    )
+  );
+}
+
+/** Returns a request other than `id` whose release command is running in the environment's exclusive handler. */
+export function exclusiveRelease(state: EnvironmentState, id: string): RequestState | undefined {
+  return state.requests.find((each) => each.id !== id && each.releasingSince !== null && each.isQueued);
+}
+
+/** Returns a later request that cannot proceed until the release command of `own` has ended. */
+export function blockedByRelease(state: EnvironmentState, own: RequestState): RequestState | undefined {
+  const isBlocked = ({ wantsRelease, isQueued, claimsAt }: RequestState): boolean =>
+    wantsRelease || (own.isQueued && (isQueued || claimsAt !== null));
+  return state.requests.find((each) => each.endedAs === null && isLater(each, own) && isBlocked(each));
+}
+
+/** Returns the request that prevents a deployment from starting, and whether its result or its release command is awaited. */
+export function blockerOf(
+  state: EnvironmentState,
+  deployment: string,
+  now: number,
+): { readonly request: RequestState; readonly for: "result" | "release" } | undefined {
+  const own = state.requests.findLast((each) => each.deploymentId === deployment && each.endedAs === null);
+  if (own === undefined || own.kind === "stop" || own.kind === "remove" || own.releasingSince !== null)
+    return undefined;
+  const { id, kind, actor } = own;
+  const later = standingOf(state, { id, kind, deployment, actor, isRecorded: true }, now).later.at(-1);
+  if (later !== undefined) return { request: later, for: "result" };
+  const ahead = own.wantsRelease
+    ? releaseAhead(state, id)
+    : own.isQueued
+      ? exclusiveRelease(state, id)
+      : undefined;
+  if (ahead === undefined) return undefined;
+  return { request: ahead, for: ahead.releasingSince !== null || ahead.wantsRelease ? "release" : "result" };
+}

@@ -1,0 +1,35 @@
+import { STATUSES, UNDER_WAY, type DeploymentStatus } from "../model/deployment-status.ts";
+import type { Core } from "./core.ts";
+
+/** Counts of the rows of all projects. */
+export interface Inventory {
+  readonly projects: number;
+  readonly environments: number;
+  /** The number of retained deployments. Includes every status. */
+  readonly deployments: readonly (readonly [status: DeploymentStatus, count: number])[];
+  /** The age of the oldest deployment that is in flight, in milliseconds. Zero if there is none. */
+  readonly oldestInFlightMs: number;
+}
+
+export async function readInventory({ database: { read }, clock }: Core): Promise<Inventory> {
+  const count = async (table: "project" | "environment"): Promise<number> => {
+    const query = read.selectFrom(table).select(({ fn }) => fn.countAll().as("count"));
+    return Number((await query.executeTakeFirstOrThrow()).count);
+  };
+  const rows = await read
+    .selectFrom("deployment")
+    .select(({ fn }) => ["status", fn.countAll().as("count"), fn.min("createdAt").as("oldest")])
+    .groupBy("status")
+    .execute();
+  const now = clock.now();
+  const ages = rows.filter(({ status }) => UNDER_WAY.includes(status)).map(({ oldest }) => now - oldest);
+  return {
+    projects: await count("project"),
+    environments: await count("environment"),
+    deployments: STATUSES.map((status) => [
+      status,
+      Number(rows.find((row) => row.status === status)?.count ?? 0),
+    ]),
+    oldestInFlightMs: Math.max(0, ...ages),
+  };
+}

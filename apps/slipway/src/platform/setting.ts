@@ -1,0 +1,63 @@
+/** Defines and parses a single server setting. */
+
+export class UsageError extends Error {
+  override readonly name = "UsageError";
+}
+
+/** A setting that can be given as a flag or an environment variable. */
+export interface Setting<Value> {
+  /** The flag as shown in the help, such as "--edge-port N". */
+  readonly flag: string;
+  readonly variable: string;
+  readonly help: string;
+  /** Returns undefined if the text is not valid. */
+  readonly read: (text: string) => Value | undefined;
+  /** A description of the valid values, which completes the error message "… must be …". */
+  readonly expected: string;
+  readonly standard: Value;
+}
+
+/** Parses a setting. Returns the default if `text` is empty. Throws `UsageError` if `text` is invalid. */
+export function readSetting<Value>(
+  { flag, read: parse, expected, standard }: Setting<Value>,
+  text = "",
+): Value {
+  if (text === "") return standard;
+  const value = parse(text);
+  if (value !== undefined) return value;
+  throw new UsageError(`${flag.split(" ")[0]} is "${text}", but must be ${expected}.`);
+}
+
+export function text(flag: string, help: string): Setting<string | undefined> {
+  return {
+    flag,
+    variable: variableOf(flag),
+    help,
+    read: (given) => given.trim() || undefined,
+    expected: "a string",
+    standard: undefined,
+  };
+}
+
+function variableOf(flag: string): string {
+  const [name = ""] = flag.slice(2).split(" ");
+  return `SLIPWAY_${name.toUpperCase().replaceAll("-", "_")}`;
+}
+
+export function whole(
+  flag: string,
+  help: string,
+  { standard, max }: { readonly standard: number; readonly max: number },
+): Setting<number> {
+  return {
+    flag,
+    variable: variableOf(flag),
+    help,
+    read: (text) => {
+      const value = Number(text);
+      return Number.isInteger(value) && value >= 0 && value <= max ? value : undefined;
+    },
+    expected: `an integer from 0 to ${max}`,
+    standard,
+  };
+}

@@ -1,0 +1,90 @@
+/**
+ * The file `secrets.key`. It contains either the key, or a reference to a key that the operator supplies. A reference has a
+ * fingerprint, so Slipway never starts with a key that cannot decrypt its data.
+ */
+
+import { createHmac, randomBytes } from "node:crypto";
+import { closeSync, fsyncSync, openSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+
+export interface InstallationKey {
+  readonly key: Uint8Array;
+  /**
+   * Distinguishes data directories that were created with the same supplied key. Without it, a Slipway on an empty volume
+   * would recognize the objects of its predecessor in a cluster, and delete them. Empty if Slipway generated the key.
+   */
+  readonly salt: string;
+}
+
+/** The key is missing, damaged or wrong. The message gives the next action. */
+export class SecretsKeyError extends Error {
+  override readonly name = "SecretsKeyError";
+  readonly code = "secrets_key_unusable";
+}
+
+const KEY_BYTES = 32;
+const SALT_BYTES = 16;
+const REFERENCE = /^external fingerprint=([\da-f]{64}) salt=([\da-f]*)\n$/;
+
+/** Reads the key, or creates one if there is none. With `externalKey`, the file holds only a reference afterwards. */
+export function openKeyFile(path: string, externalKey?: Uint8Array): InstallationKey {
+  const content = readIfPresent(path);
+  if (content === undefined) {
+    if (externalKey !== undefined)
+      return storeReference(path, { key: externalKey, salt: randomBytes(SALT_BYTES).toString("hex") });
+    const key = randomBytes(KEY_BYTES);
+    store(path, key);
+    return { key, salt: "" };
+  }
+  if (content.length === KEY_BYTES) {
+    if (externalKey === undefined) return { key: content, salt: "" };
+    if (content.equals(externalKey)) return storeReference(path, { key: externalKey, salt: "" });
+    throw new SecretsKeyError(
+      `--secrets-key-file differs from the key of this data directory. Use a copy of ${path}, or remove the setting.`,
+    );
+  }
+  const [, fingerprint, salt = ""] = REFERENCE.exec(content.toString()) ?? [];
+  if (fingerprint === undefined)
+    throw new SecretsKeyError(
+      `${path} is not a valid key: it has ${content.length} bytes instead of ${KEY_BYTES}. Restore it from a backup.`,
+    );
+  if (externalKey === undefined)
+    throw new SecretsKeyError(
+      `${dirname(path)} does not contain its encryption key. Supply the key with --secrets-key-file.`,
+    );
+  if (fingerprintOf(externalKey) === fingerprint) return { key: externalKey, salt };
+  throw new SecretsKeyError(
+    `--secrets-key-file is not the key that ${dirname(path)} was encrypted with. Supply the original key.`,
+  );
+}
+
+function fingerprintOf(key: Uint8Array): string {
+  return createHmac("sha256", key).update("key fingerprint").digest("hex");
+}
+
+function storeReference(path: string, installation: InstallationKey): InstallationKey {
+  store(path, `external fingerprint=${fingerprintOf(installation.key)} salt=${installation.salt}\n`);
+  return installation;
+}
+
+function readIfPresent(path: string): Buffer | undefined {
+  try {
+    return readFileSync(path);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    throw error;
+  }
+}
+
+/** Replaces the file atomically, and syncs it to disk before anything is sealed. The caller holds the directory's lock. */
+function store(path: string, content: Uint8Array | string): void {
+  writeFileSync(`${path}.new`, content, { mode: 0o600, flush: true });
+  renameSync(`${path}.new`, path);
+  if (process.platform === "win32") return;
+  const directory = openSync(dirname(path), "r");
+  try {
+    fsyncSync(directory);
+  } finally {
+    closeSync(directory);
+  }
+}
