@@ -114,6 +114,8 @@ export class Chaos {
         world.commitsFail = true;
         return this.#last(fault, () => world.failedCommits);
       case "clock-jump":
+        // An empty log would simply start earlier. Schedules end at fixed times, so one could then run every second for a day.
+        if (fault.ms < 0 && !world.hasAcknowledged) return false;
         world.wall.jump(fault.ms);
         return true;
       case "rot":

@@ -64,6 +64,8 @@ export class World {
   /** The number of slowed disk operations, and the number of failed commits. */
   slowed = 0;
   failedCommits = 0;
+  /** True once a client's request has succeeded. The log then has a time, which the engine never goes back from. */
+  hasAcknowledged = false;
   readonly #options: WorldOptions;
   readonly #streams: StreamClients;
   /** The live handler processes, behind one address per version, in the order in which they started. */
@@ -187,6 +189,7 @@ export class World {
   emit(event: WorldEvent, partition?: number): void {
     // Stop reporting events once the shared log has lost acknowledged entries, because the guarantees no longer hold.
     if (this.failure !== undefined || this.cluster?.hasForgotten === true) return;
+    if (event.kind === "client-told" && event.outcome === "ok") this.hasAcknowledged = true;
     if (event.kind === "recovered") this.#streams.reconnect();
     try {
       this.#options.observe(event, this.wall.now(), partition);
