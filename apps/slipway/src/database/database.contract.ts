@@ -5,6 +5,7 @@ import type { Dialect } from "kysely";
 
 import { listDeeds } from "../operations/audit.ts";
 import { Domains } from "../operations/domains.ts";
+import { readInventory } from "../operations/inventory.ts";
 import { deleteOld } from "../operations/retention.ts";
 import { Tokens } from "../operations/tokens.ts";
 import { UploadRequests } from "../operations/upload-requests.ts";
@@ -13,6 +14,7 @@ import { World } from "../testing/world.ts";
 import { recordDeed } from "./audit.ts";
 import { copyRows, findDifference } from "./copy-rows.ts";
 import { Database, sqliteDialect } from "./database.ts";
+import { readState } from "./environment-state.ts";
 
 /**
  * Defines the contract tests for a database. Each test gets an empty database. All databases use the same queries and
@@ -130,7 +132,51 @@ export function testDatabase(name: string, open: () => Promise<Dialect>): void {
       await world.look();
     });
 
+    testState(open);
     testValues(open);
+  });
+}
+
+/** Tests the queries that derive an environment's state, the revisions and the inventory from the rows. */
+function testState(open: () => Promise<Dialect>): void {
+  it("counts deployments by status, and records which one superseded another", async () => {
+    await using world = await World.open(await open());
+    await world.deploy({ environment: "next" });
+    const waiting = await world.begin({ tree: undefined });
+    await world.advance("2s");
+    const { createdAt = 0 } = (await world.views.deployment(waiting)) ?? {};
+    const { deployments, ...totals } = await readInventory(world.core);
+    assert.ok(totals.oldestInFlightMs > 0);
+    assert.deepEqual(totals, {
+      projects: 1,
+      environments: 2,
+      oldestInFlightMs: world.core.clock.now() - createdAt,
+    });
+    assert.deepEqual(Object.fromEntries(deployments.filter(([, count]) => count > 0)), {
+      [String(await world.statusOf(waiting))]: 1,
+      ready: 1,
+    });
+    const newer = await world.deploy();
+    const state = await readState(world.core.database.read, (await world.production()).id, waiting);
+    assert.deepEqual(
+      state.deployments.map(({ status, supersededBy }) => [status, supersededBy]),
+      [
+        ["superseded", newer],
+        ["ready", undefined],
+      ],
+    );
+  });
+
+  it("deletes a project only at its current revision, which a stop changes", async () => {
+    await using world = await World.open(await open());
+    await world.deploy();
+    const guard = async () => ({ ifRevision: (await world.views.projects())[0]?.revision ?? "" });
+    const outdated = await guard();
+    const { id } = await world.production();
+    await world.environments.stop(id, "ada");
+    assert.equal((await readState(world.core.database.read, id)).isStopped, true);
+    await assert.rejects(world.deletions.delete("shop", "ada", outdated), { code: "environment_changed" });
+    await world.deletions.delete("shop", "ada", await guard());
   });
 }
 
