@@ -32,7 +32,7 @@ import type { PartitionPeers } from "../cluster/partition-peers.ts";
 import { PeerClient, PeerServer, type PeerHandler } from "../cluster/peer-link.ts";
 import { openReplica, replicaDirectory } from "../cluster/replica.ts";
 import { keepReporting, receiveReports, Roster, unfitProblem, type Report } from "../cluster/roster.ts";
-import { SharedCheckpoints } from "../cluster/shared-checkpoints.ts";
+import { defaultDueLimits, SharedCheckpoints } from "../cluster/shared-checkpoints.ts";
 import { standbyOf } from "../cluster/standby.ts";
 import { Engine } from "../engine/engine.ts";
 import { checkAccess } from "../http/access.ts";
@@ -271,6 +271,7 @@ class ClusterServer implements ClusterAccess {
       clock: systemClock,
       files: this.#files,
       logBytesMax: entries.bytesMax,
+      limits: { ...defaultDueLimits, entries: values["cluster.checkpointEntries"] },
       onWarning: log.warn,
     });
     this.#spans = spanExporterOf(values, systemClock, log.warn);

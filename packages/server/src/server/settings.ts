@@ -8,6 +8,7 @@ import { defaultFoldSettings as fold, PARTITIONS_MAX } from "@holdfast/engine";
 import { STREAM_BYTES_MAX, STREAM_RETENTION_MS_MIN, DAY, MINUTE, SECOND } from "@holdfast/protocol";
 import { SEGMENT_BYTES_DEFAULT } from "@holdfast/storage/internals";
 
+import { defaultDueLimits } from "../cluster/shared-checkpoints.ts";
 import { defaultEngineLimits as engine, RETENTION_INTERVAL_MS } from "../engine/engine.ts";
 import { SECRET_BY_DEFAULT } from "../http/stored-headers.ts";
 import { jwtAlgorithms } from "../ingress/auth/jwt.ts";
@@ -383,6 +384,10 @@ export const settings = {
     "",
     "Location of the shared checkpoints: s3://bucket/prefix (with backup.endpoint and backup.region). If empty, they are " +
       "stored in the system that holds the shared log",
+  ),
+  "cluster.checkpointEntries": count(
+    defaultDueLimits.entries,
+    "Number of entries in the shared log that triggers a shared checkpoint. A lower value shortens the log that a new server reads",
   ),
 
   "kafka.clusters": secret(
