@@ -20,6 +20,7 @@ fullnameOverride: ""
 adminToken: { name: holdfast, key: admin-token }
 
 # Server settings from docs/reference/configuration.md, such as `retention.journal: 7d`. Use `envSecrets` for secret settings.
+# `partitions.count` runs that many processes in each pod, so raise `resources` with it.
 settings: {}
 # The names of Secrets whose keys become environment variables, such as HOLDFAST_IDS_SECRET or AWS_SECRET_ACCESS_KEY.
 envSecrets: []
@@ -33,7 +34,7 @@ cluster:
   replicas: 3
   # The Secret and the key that hold the URL of the shared log.
   logUrl: { name: holdfast, key: log-url }
-  # The port on which the servers communicate with each other.
+  # The port on which the servers communicate with each other. Partition n uses this port plus n.
   port: 9071
   # How long a terminating server keeps accepting requests, so that load balancers can remove it first.
   preStopSeconds: 5

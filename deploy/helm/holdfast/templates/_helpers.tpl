@@ -22,6 +22,18 @@ labels:
 {{ (.Values.service | default dict).port | default 8080 }}
 {{- end }}
 
+{{- define "holdfast.partitions" -}}
+{{ dig "partitions.count" 1 .Values.settings }}
+{{- end }}
+
+{{- /* The container's memory limit in bytes. Empty if there is no limit, or if it has an unusual unit. */}}
+{{- define "holdfast.memoryLimit" -}}
+{{- $limit := ((.Values.resources).limits).memory | default "" | toJson | trimAll "\"" }}
+{{- $number := regexFind "^[0-9.]+" $limit }}
+{{- $factor := get (dict "" 1 "M" 1000000 "G" 1000000000 "Mi" 1048576 "Gi" 1073741824) (trimPrefix $number $limit) }}
+{{- if and $number $factor }}{{ mulf $number $factor | int64 }}{{ end }}
+{{- end }}
+
 {{- /* The arguments of the `holdfast` command. "$" is doubled, because Kubernetes expands $(NAME) in arguments. */}}
 {{- define "holdfast.args" -}}
 {{- $settings := deepCopy .Values.settings }}

@@ -13,3 +13,19 @@
 {{- if (.Values.autoscaling | default dict).enabled }}
 {{- fail "`autoscaling.enabled` must be false, because a server is stateful. Set `cluster.replicas`, and autoscale your handlers." }}
 {{- end }}
+{{- $partitions := include "holdfast.partitions" . | int }}
+{{- if or (lt $partitions 1) (gt $partitions 64) }}
+{{- fail "`partitions.count` in `settings` must be an integer from 1 to 64." }}
+{{- end }}
+{{- if .Values.cluster.enabled }}
+{{- range until $partitions }}
+{{- $port := add $.Values.cluster.port . }}
+{{- if or (eq $port 8080 9070) (gt $port 65535) }}
+{{- fail (printf "Partition %d cannot use port %d, which is `cluster.port` plus its number. Choose another `cluster.port`." . $port) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- $memory := include "holdfast.memoryLimit" . | int64 }}
+{{- if and (gt $partitions 1) $memory (lt $memory (mul $partitions 256 1048576)) }}
+{{- fail (printf "Each of the %d partitions runs in its own process. Raise `resources.limits.memory` to at least %dMi." $partitions (mul $partitions 256)) }}
+{{- end }}

@@ -97,6 +97,9 @@ spec:
             - { name: admin, containerPort: 9070 }
             {{- if $cluster.enabled }}
             - { name: cluster, containerPort: {{ $cluster.port }} }
+            {{- range untilStep 1 (include "holdfast.partitions" . | int) 1 }}
+            - { name: cluster-{{ . }}, containerPort: {{ add $cluster.port . }} }
+            {{- end }}
             {{- end }}
           # The first start after an upgrade may migrate the data to a new format. The server may not respond for several minutes.
           startupProbe: {{ include "holdfast.serverProbe" (list . "/livez" (dict "periodSeconds" 5 "failureThreshold" 720) .Values.startupProbe) }}

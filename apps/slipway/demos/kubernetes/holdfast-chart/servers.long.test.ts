@@ -48,11 +48,15 @@ function startPod(t, { StatefulSet }, secrets, podIP = "127.0.0.1") {
   const child = new Child({ command, args, environment });
   t.after(() => child.kill());
   async function ready() {
-    const { ingressUrl, adminUrl } = JSON.parse((await child.says(/\{"event":"ready".*/))[0]);
+    const { ingressUrl, adminUrl, partitionPids } = JSON.parse((await child.says(/\{"event":"ready".*/))[0]);
     for (const { httpGet } of [container.startupProbe, container.readinessProbe, container.livenessProbe])
       await until(async () => (await fetch(ingressUrl + httpGet.path)).ok, httpGet.path);
     const headers = { authorization: `Bearer ${TOKEN}` };
-    return { child, admin: async (path) => (await fetch(adminUrl + path, { headers })).text() };
+    return {
+      child,
+      partitionPids,
+      admin: async (path) => (await fetch(adminUrl + path, { headers })).text(),
+    };
   }
   return { child, ready };
 }
@@ -104,6 +108,47 @@ test("the servers form a cluster, back it up and replace their leader", { skip }
   const [leader] = pods.splice(hosts.indexOf(all[0]), 1);
   assert.equal((await leader.child.stop()).code, 0);
   assert.deepEqual((await members(pods[0], 2)).toSorted(), all.slice(1).toSorted());
+});
+
+test("a single server starts with partitions", { skip }, async (t) => {
+  const objects = await render({
+    settings: { "partitions.count": 2, "partitions.pinned": ["ledger", "audit"] },
+  });
+  const pod = await startPod(t, objects, { holdfast: { "admin-token": TOKEN } }).ready();
+  assert.equal(pod.partitionPids.length, 2);
+  const { items } = JSON.parse(await pod.admin("/config"));
+  assert.equal(items.find(({ key }) => key === "partitions.pinned").value, "ledger,audit");
+});
+
+test("the partitions of a cluster use the pod's ports and survive the loss of a pod", { skip }, async (t) => {
+  const database = await PostgresServer.start();
+  t.after(() => database.stop());
+  const objects = await render({
+    settings: { "partitions.count": 2 },
+    cluster: { enabled: true, replicas: 2, port: await freePort() },
+  });
+  const ports = objects.StatefulSet.spec.template.spec.containers[0].ports.filter(({ name }) =>
+    name.startsWith("cluster"),
+  );
+  const secrets = { holdfast: { "admin-token": TOKEN, "log-url": database.url() } };
+  // Only the first port is reserved, so the pods get addresses that no other test uses.
+  const hosts = ["127.0.7.1", "127.0.7.2"];
+  const pods = await Promise.all(hosts.map((host) => startPod(t, objects, secrets, host).ready()));
+  async function expectServers(expected) {
+    const addresses = await until(async () => {
+      const { partitions } = JSON.parse(await pods[0].admin("/cluster"));
+      const all = partitions?.map(({ servers }) => servers.map(({ address }) => address).toSorted());
+      return all?.every(({ length }) => length === expected.length) && all;
+    }, `${expected.length} servers in each partition`);
+    assert.deepEqual(
+      addresses,
+      ports.map(({ containerPort }) => expected.map((host) => `${host}:${containerPort}`)),
+    );
+  }
+  await expectServers(hosts);
+  pods[1].child.signal("SIGTERM");
+  assert.equal((await pods[1].child.exited).code, 0);
+  await expectServers(hosts.slice(0, 1));
 });
 
 test("a cluster's server does not start without the URL of the shared log", { skip }, async (t) => {

@@ -30,8 +30,34 @@ test("the chart rejects typos, inline secrets and incomplete values", { skip }, 
     [{ settings: { "log.url": "postgres://user:password@db/log" } }, /'log.url' not allowed/],
     [{ backup: { to: "/data/backups" } }, /backup\/to/],
     [{ backup: { to: "s3://backups/shop" } }, /requires credentials/],
+    [{ settings: { "partitions.count": 0 } }, /from 1 to 64/],
+    [{ settings: { "partitions.count": 65 } }, /from 1 to 64/],
+    [{ settings: { "partitions.count": 9 } }, /at least 2304Mi/],
+    [
+      { settings: { "partitions.count": 3 }, resources: { limits: { memory: 500_000_000 } } },
+      /at least 768Mi/,
+    ],
+    [
+      { settings: { "partitions.count": 3 }, cluster: { enabled: true, port: 9068 } },
+      /2 cannot use port 9070/,
+    ],
+    [{ settings: { "partitions.count": 2 }, cluster: { enabled: true, port: 65_535 } }, /port 65536/],
   ])
     await assert.rejects(render(values), message);
+});
+
+test("a cluster's pod has a port for each partition", { skip }, async () => {
+  for (const [values, expected] of [
+    [{ settings: { "partitions.count": "3" }, cluster: { enabled: true } }, [8080, 9070, 9071, 9072, 9073]],
+    [{ settings: { "partitions.count": 64 }, resources: { limits: null } }, [8080, 9070]],
+  ]) {
+    const [{ ports }] = (await render(values)).StatefulSet.spec.template.spec.containers;
+    assert.deepEqual(
+      ports.map(({ containerPort }) => containerPort),
+      expected,
+    );
+    assert.equal(new Set(ports.map(({ name }) => name)).size, ports.length);
+  }
 });
 
 test("the probes use HTTPS if the ingress does", { skip }, async () => {
