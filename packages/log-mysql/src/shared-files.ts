@@ -6,7 +6,7 @@
 
 import { randomBytes } from "node:crypto";
 
-import { partsOf, type SharedFiles } from "@holdfast/storage/shared";
+import { FileIncompleteError, partsOf, type SharedFiles } from "@holdfast/storage/shared";
 
 import { LARGE_MS, type Connection } from "./connection.ts";
 import { PART_BYTES, type Tables } from "./tables.ts";
@@ -61,7 +61,7 @@ export function filesIn(connection: Connection, { file, file_part }: Tables): Sh
           (session) => session.select(select, [upload as Buffer, part]),
           LARGE_MS,
         );
-        if (row === undefined) throw new Error(`File ${name} was removed while it was being read`);
+        if (row === undefined) throw new FileIncompleteError(name);
         yield row[0] as Uint8Array;
       }
     },

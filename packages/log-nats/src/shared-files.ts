@@ -5,7 +5,7 @@
 
 import { randomBytes } from "node:crypto";
 
-import { partsOf, type SharedFiles } from "@holdfast/storage/shared";
+import { FileIncompleteError, partsOf, type SharedFiles } from "@holdfast/storage/shared";
 
 import type { Pieces } from "./pieces.ts";
 
@@ -50,7 +50,7 @@ export function filesIn(pieces: Pieces): SharedFiles {
       if (file === undefined) throw new Error(`File ${name} does not exist`);
       for (let number = 0; number < file.pieces; number++) {
         const piece = await pieces.read(`part.${file.id}.${number}`);
-        if (piece === undefined) throw new Error(`File ${name} was removed while it was being read`);
+        if (piece === undefined) throw new FileIncompleteError(name);
         yield piece;
       }
     },

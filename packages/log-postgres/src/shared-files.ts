@@ -1,6 +1,6 @@
 /** Stores files as rows of up to one megabyte. A file is complete once it has a row in the `file` table. */
 
-import { partsOf, type SharedFiles } from "@holdfast/storage/shared";
+import { FileIncompleteError, partsOf, type SharedFiles } from "@holdfast/storage/shared";
 
 import type { Connection } from "./connection.ts";
 
@@ -50,7 +50,7 @@ export function filesIn(connection: Connection, schema: string): SharedFiles {
       for (let part = 0; part < Number(row[0]); part++) {
         const select = `SELECT bytes FROM ${schema}.file_part WHERE name = $1 AND part = $2`;
         const [found] = await connection.query(select, [name, part], PART_MS);
-        if (found === undefined) throw new Error(`File ${name} was removed while it was being read`);
+        if (found === undefined) throw new FileIncompleteError(name);
         yield found[0] as Uint8Array;
       }
     },

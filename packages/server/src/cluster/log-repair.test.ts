@@ -19,7 +19,14 @@ async function prepare(values = new Map<string, Uint8Array>()) {
   const confirmLeader = async () => assert.ok(server.isLeader, "not the leader");
   const warnings: string[] = [];
   const onWarning = (message) => warnings.push(message);
-  const repair = new LogRepair({ clock, entries, values, confirmLeader, onWarning });
+  const repair = new LogRepair({
+    clock,
+    entries,
+    log: { verify: async () => 0 },
+    values,
+    confirmLeader,
+    onWarning,
+  });
   const codes = () => repair.problems().map(({ code }) => code);
   return { memory, entries, server, repair, warnings, codes };
 }

@@ -5,7 +5,8 @@
  */
 
 import { reasonOf } from "@holdfast/protocol";
-import type { EntryStore } from "@holdfast/storage/shared";
+import { LogCorruptError } from "@holdfast/storage";
+import type { EntryStore, SharedLog } from "@holdfast/storage/shared";
 
 import type { Problem } from "../admin/problems.ts";
 import type { Clock } from "../base/clock.ts";
@@ -18,19 +19,20 @@ const NEXT_ACTION =
   "keep the leader running, create a backup with holdfast backup, and restore it into a new log (docs/operations/backup.md)";
 const REPAIRED: Readonly<Record<Loss, string>> = {
   contents:
-    "The shared log was repaired, because entries or keys had been removed from its backend. Find out what removed them",
+    "The shared log was repaired, because entries or keys had been removed from its backend or damaged. Find out what changed them",
   checkpoint:
     "The shared log was repaired, because no checkpoint covered the positions before its first entry. " +
     "This is expected after a change of cluster.checkpoints. Otherwise, find out what removed the checkpoints or the oldest entries",
 };
 const OTHER_KEYS = `The shared log could not be repaired: its keys were removed, and another server has stored different keys. To recover, ${NEXT_ACTION}`;
 
-/** "contents" means that the log has gaps or has lost agreed values. "checkpoint" means that it lacks only a checkpoint. */
+/** "contents" means that the log has gaps or damaged entries, or has lost agreed values. "checkpoint" means that it lacks only a checkpoint. */
 type Loss = "contents" | "checkpoint";
 
 export type LogRepairOptions = {
   readonly clock: Clock;
   readonly entries: EntryStore;
+  readonly log: Pick<SharedLog, "verify">;
   /** The agreed values that this server uses, by name. */
   readonly values: ReadonlyMap<string, Uint8Array>;
   /** Resolves after an append that starts after the call has succeeded. Never resolves on a former leader. */
@@ -47,6 +49,8 @@ export class LogRepair {
   /** The agreed values that the log should have. They differ from this server's if another server has replaced lost ones. */
   readonly #stored: Map<string, Uint8Array>;
   #checkAt = 0;
+  /** Each check reads one batch of entries, starting at this position. */
+  #verifyFrom = 0;
   #loss: Loss | undefined;
   #failed: { readonly count: number; readonly position: number; readonly reason: string } | undefined;
 
@@ -77,13 +81,24 @@ export class LogRepair {
 
   async #findLoss(findCheckpoint: GetCheckpoint): Promise<Loss | undefined> {
     const { entries } = this.#options;
-    if (await entries.hasGaps()) return "contents";
+    if ((await entries.hasGaps()) || (await this.#hasDamagedEntry())) return "contents";
     // A purge that removes the values from NATS also removes the pieces of large entries, which `hasGaps` does not detect.
     for (const [name, value] of this.#stored)
       if (!isSame(await entries.recall(name), value)) return "contents";
     // Read the range first, because a newer checkpoint allows a later trim.
     const { first } = await entries.range();
     return first > (await findCheckpoint()) + 1 ? "checkpoint" : undefined;
+  }
+
+  async #hasDamagedEntry(): Promise<boolean> {
+    try {
+      this.#verifyFrom = await this.#options.log.verify(this.#verifyFrom);
+      return false;
+    } catch (error) {
+      if (!(error instanceof LogCorruptError)) throw error;
+      this.#options.onWarning(error.message);
+      return true;
+    }
   }
 
   /** Restores the agreed values, writes a checkpoint, and trims the entries that may be incomplete. */

@@ -6,15 +6,21 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-import { HoldfastError } from "@holdfast/protocol";
+import { HoldfastError, reasonOf } from "@holdfast/protocol";
 import { type CheckpointStore, StoreCorruptError } from "@holdfast/storage";
-import { BackupDamagedError, removeStore, replaceStore } from "@holdfast/storage/backup";
+import { removeStore, replaceStore } from "@holdfast/storage/backup";
 import { readLayout } from "@holdfast/storage/data-directory";
 import { SqliteStore } from "@holdfast/storage/internals";
-import type { SharedFiles, SharedLog } from "@holdfast/storage/shared";
+import type { SharedLog } from "@holdfast/storage/shared";
 
 import { LOG_MARK_KEY } from "../partition/checkpointer.ts";
-import { checkpointNames } from "./shared-checkpoints.ts";
+import {
+  CheckpointsUnavailableError,
+  isCheckpointDamage,
+  listCheckpoints,
+  type CheckpointStorage,
+  type StoredCheckpoint,
+} from "./checkpoint-storage.ts";
 
 /** The location of a server's replica. This process holds its lock. */
 export type ReplicaPlace<Store extends CheckpointStore> = {
@@ -29,7 +35,7 @@ export type ReplicaPlace<Store extends CheckpointStore> = {
 export type ReplicaOptions<Store extends CheckpointStore> = {
   readonly place: ReplicaPlace<Store>;
   readonly log: SharedLog;
-  readonly files: SharedFiles;
+  readonly storage: CheckpointStorage;
   readonly onNotice: (message: string) => void;
 };
 
@@ -54,41 +60,97 @@ export function replicaDirectory(
 }
 
 /**
- * Opens a store that is recent enough to continue with the shared log. Throws if neither the local copy nor a shared
- * checkpoint qualifies.
+ * Opens a store that is recent enough to continue with the shared log. Throws `config-invalid` if neither the local copy nor a
+ * shared checkpoint qualifies, and `CheckpointsUnavailableError` if a retry may help.
  */
 export async function openReplica<Store extends CheckpointStore>(
   options: ReplicaOptions<Store>,
 ): Promise<Store> {
-  const { place, log, files, onNotice } = options;
-  const present = await openIfUsable(options).catch((error: unknown) => {
+  const { place, log, storage, onNotice } = options;
+  if (log.tail() === 0) await requireNewLog(log, storage);
+  const local = await openIfUsable(options).catch((error: unknown) => {
     if (!(error instanceof StoreCorruptError)) throw error;
     onNotice(`The local checkpoint in ${place.name} is corrupt and will be replaced: ${error.message}`);
     place.remove();
-    return undefined;
+    return log.head() === 1 ? openIfUsable(options) : undefined;
   });
-  if (present !== undefined) return present;
-  let unread: Error | undefined;
-  for (const name of (await checkpointNames(files)).toReversed()) {
+  return local ?? (await loadNewest(options));
+}
+
+/** Rejects an empty log that has checkpoints, because a server would otherwise start a new installation without the data. */
+async function requireNewLog(log: SharedLog, storage: CheckpointStorage): Promise<void> {
+  const checkpoints = await listCheckpoints(storage).catch((error: unknown) => {
+    throw new CheckpointsUnavailableError(error);
+  });
+  const owned = checkpoints.find(({ isOwned, position }) => isOwned && position > 0);
+  if (owned === undefined) return;
+  await log.catchUp();
+  if (log.tail() > 0) return;
+  const message = `The shared log is empty, but the checkpoint ${owned.name} shows that it had entries`;
+  const hint =
+    "Restore the log's backend, or restore a Holdfast backup into a new log. To start without the old data, use a different schema, prefix or name in the address.";
+  throw new HoldfastError("config-invalid", {}, { message, hint });
+}
+
+async function loadNewest<Store extends CheckpointStore>(options: ReplicaOptions<Store>): Promise<Store> {
+  const { log, storage } = options;
+  const attempted = new Set<string>();
+  let unavailable: CheckpointsUnavailableError | undefined;
+  for (;;) {
+    // List again after each failure, because the leader may have replaced the checkpoints in the meantime.
+    const listed = await listCheckpoints(storage).catch((error: unknown) => {
+      unavailable = new CheckpointsUnavailableError(error);
+      return listCheckpoints({ backend: storage.backend });
+    });
+    const checkpoint = listed.find(
+      ({ name, position }) => position + 1 >= log.head() && !attempted.has(name),
+    );
+    if (checkpoint === undefined) break;
+    attempted.add(checkpoint.name);
     try {
-      await place.replace(files.read(name));
+      const store = await load(checkpoint, options);
+      if (store !== undefined) return store;
+      options.onNotice(
+        `The shared checkpoint ${checkpoint.name} is ignored, because the log does not continue from it. This is expected if the log was restored or copied`,
+      );
     } catch (error) {
-      // Fall back to the older checkpoint, which the log still covers.
-      onNotice(`The shared checkpoint ${name} cannot be used: ${String(error)}`);
-      if (error instanceof Error && !(error instanceof BackupDamagedError)) unread = error;
-      continue;
+      if (error instanceof CheckpointsUnavailableError) unavailable = error;
+      else if (isCheckpointDamage(error) || error instanceof StoreCorruptError)
+        options.onNotice(`The shared checkpoint ${checkpoint.name} is damaged: ${reasonOf(error)}`);
+      else throw error;
     }
-    const store = await openIfUsable(options);
-    if (store !== undefined) return store;
   }
-  // The read error may be transient, so let the caller retry.
-  if (unread !== undefined) throw unread;
+  if (unavailable !== undefined) throw unavailable;
   const message = `The shared log starts at position ${log.head()}, and no checkpoint covers the earlier positions`;
   throw new HoldfastError("config-invalid", {}, { message, hint: HINT_LOST });
 }
 
 const HINT_LOST =
-  "Restore the checkpoints to the location in cluster.checkpoints, or use holdfast log copy to copy the data from a server that has them.";
+  "Check cluster.checkpoints. If you restored the log's backend, also restore the checkpoints that the bucket had at that time. " +
+  "Otherwise, start a server that still has its data directory, or restore a Holdfast backup into a new log.";
+
+/** Replaces the replica with a shared checkpoint. Returns undefined if the log does not confirm the checkpoint. */
+async function load<Store extends CheckpointStore>(
+  { files, name, position, mark }: StoredCheckpoint,
+  { place, log }: ReplicaOptions<Store>,
+): Promise<Store | undefined> {
+  if (position > log.tail()) await log.catchUp();
+  if (position > log.tail() || (mark !== undefined && !(await log.confirms(position, mark))))
+    return undefined;
+  await place.replace(files.read(name)).catch((error: unknown) => {
+    throw isCheckpointDamage(error) ? error : new CheckpointsUnavailableError(error);
+  });
+  // An unconfirmed store must not remain. At the next start, it would count as evidence that the log has lost entries.
+  await using unconfirmed = new AsyncDisposableStack();
+  unconfirmed.defer(() => place.remove());
+  const store = unconfirmed.adopt(await place.open(), (opened) => opened.close());
+  const applied = store.appliedPosition();
+  const stored = store.get("meta", LOG_MARK_KEY);
+  if (stored === undefined || !(await log.confirms(applied, stored))) return undefined;
+  if (!(await log.continues(applied, stored))) return undefined;
+  unconfirmed.move();
+  return store;
+}
 
 async function openIfUsable<Store extends CheckpointStore>({
   place,

@@ -1,119 +1,134 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { EntryMemory, MemoryEntries } from "@holdfast/storage/shared";
-import { until } from "@holdfast/testkit";
-
-import { systemClock } from "../base/clock.ts";
+import { checkpointName, checkpointOwner } from "./checkpoint-storage.ts";
 import { LogRepair } from "./log-repair.ts";
-import { checkpointName, SharedCheckpoints } from "./shared-checkpoints.ts";
+import { Installation } from "./testing/checkpoint-fixture.ts";
 
-const SPEED = 100;
+const DAY_MS = 24 * 60 * 60_000;
+const fail = () => Promise.reject(new Error("no response"));
 
-test("a small log is checkpointed before it fills up", async () => {
-  const { files } = new MemoryEntries(new EntryMemory());
-  const checkpoints = new SharedCheckpoints({
-    clock: { ...systemClock, after: (ms, wake) => systemClock.after(ms / SPEED, wake) },
-    files,
-    logBytesMax: 8_000,
-    onWarning: assert.fail,
-  });
-  const subject = {
-    progress: 7,
-    loggedBytes: 0,
-    backUp: async () => ({
-      position: subject.progress,
-      bytes: 1_000_000,
-      contents: (async function* () {
-        yield new Uint8Array(1);
-      })(),
-      [Symbol.asyncDispose]: async () => {},
-    }),
-  };
-  const stop = checkpoints.keep(subject);
-  for (const [progress, loggedBytes] of [
-    [8, 1_000],
-    [9, 2_000],
-  ] as const) {
-    Object.assign(subject, { progress, loggedBytes });
-    await until(() => checkpoints.newest === progress);
+test("a small log is checkpointed before it fills up, and two checkpoints remain across leaders", async () => {
+  const shop = new Installation();
+  await (await shop.lead()).write(2);
+  assert.equal(shop.database.first, 3);
+  const { checkpoints, write } = await shop.lead();
+  await write();
+  assert.deepEqual([checkpoints.newest, checkpoints.trimMax, shop.names.length], [5, 3, 2]);
+  assert.deepEqual(shop.warnings, []);
+});
+
+test("a restored log neither relies on nor removes the checkpoints of the abandoned history", async () => {
+  const shop = new Installation();
+  const original = await shop.lead();
+  const restored = shop.copy();
+  await original.write(3);
+  const abandoned = shop.names;
+  const { log, checkpoints, tick, write } = await restored.lead();
+  for (let count = 0; count < 5; count++) {
+    assert.equal(await checkpoints.findNewest(log), 0);
+    await tick();
   }
-  assert.equal(checkpoints.trimMax, 8);
-  stop();
+  await write();
+  assert.equal(restored.database.first, 1);
+  await write(3);
+  assert.deepEqual([shop.names.slice(0, 2), shop.names.length], [abandoned, 4]);
+  assert.equal(await restored.start(), log.tail());
+});
+
+test("a copy of the database never removes or overwrites a checkpoint of the original", async () => {
+  const shop = new Installation();
+  const original = await shop.lead();
+  await original.write(2);
+  const staging = shop.copy("postgres://db/staging");
+  await original.tick();
+  await original.write();
+  const before = new Map(shop.bucket.files);
+  // The copy inherits the older checkpoint, and writes its first one at the position of the newer one.
+  await (await staging.lead()).write(5);
+  for (const [name, contents] of before) assert.equal(shop.bucket.files.get(name), contents);
+  assert.deepEqual([shop.names.length, await shop.start(), await staging.start()], [4, 5, 9]);
+});
+
+test("a new password does not change the owner of the checkpoints", () => {
+  assert.equal(checkpointOwner("mysql://user:old@db/shop"), checkpointOwner("mysql://user:new@db/shop"));
+});
+
+test("checkpoints of an earlier version are superseded immediately, and allow no trim", async () => {
+  const shop = new Installation();
+  await (await shop.lead()).write(2);
+  shop.removeMarks();
+  const { log, checkpoints, tick, write } = await shop.lead();
+  assert.equal(await checkpoints.findNewest(log), 3);
+  await tick();
+  await tick();
+  assert.deepEqual([checkpoints.newest, checkpoints.trimMax], [5, 0]);
+  await write(2);
+  assert.equal(shop.names.length, 4);
+});
+
+test("a checkpoint that is damaged on arrival allows no trim", async (t) => {
+  const shop = new Installation();
+  const { checkpoints, write } = await shop.lead();
+  await write();
+  t.mock.method(shop.storage.bucket.files, "write", async (name) => shop.bucket.files.set(name, []));
+  await write(2);
+  assert.deepEqual([checkpoints.newest, shop.database.first, shop.names.length], [2, 1, 1]);
+  assert.match(shop.warnings.at(-1), /damaged when it was read back/);
+});
+
+test("later damage to a checkpoint is reported, and the checkpoint is superseded", async () => {
+  const shop = new Installation();
+  const { checkpoints, tick, write } = await shop.lead();
+  await write(2);
+  shop.bucket.files.set(shop.names[1], []);
+  await tick(DAY_MS);
+  assert.match(shop.warnings.join(), /0003-.* is damaged/);
+  for (let count = 0; count < 4; count++) await tick();
+  assert.deepEqual([checkpoints.trimMax, checkpoints.newest, shop.names.length], [5, 6, 2]);
+});
+
+test("the leader finds a changed byte in an old entry", async () => {
+  const shop = new Installation();
+  const { log, tick } = await shop.lead();
+  for (let count = 0; count < 200; count++) await tick();
+  let now = 0;
+  const clock = { elapsed: () => (now += DAY_MS) };
+  const repair = new LogRepair({ clock, entries: shop.entries, log, values: new Map(), onWarning() {} });
+  const checkAll = async () => {
+    for (let count = 0; count < 20; count++) await repair.check(log.tail(), async () => 0);
+    return repair.isIncomplete;
+  };
+  assert.equal(await checkAll(), false);
+  shop.database.entries.get(190)[41] ^= 1;
+  assert.equal(await checkAll(), true);
 });
 
 test("a failed repair is retried with a growing delay", async () => {
-  const delays: number[] = [];
-  const after = (ms, wake) => {
-    delays.push(ms);
-    return systemClock.after(0, wake);
-  };
-  const { files } = new MemoryEntries(new EntryMemory());
-  const checkpoints = new SharedCheckpoints({ clock: { ...systemClock, after }, files, onWarning() {} });
-  const repair = {
+  const { delays, tick } = await new Installation().lead({
     isIncomplete: true,
-    async check() {},
-    repair: () => Promise.reject(new Error("no leader")),
-  };
-  const stop = checkpoints.keep({ progress: 1, loggedBytes: 0 }, repair);
-  await until(() => delays.length >= 8);
-  stop();
-  assert.deepEqual(delays.slice(1, 8), [1_000, 2_000, 4_000, 8_000, 16_000, 30_000, 30_000]);
-});
-
-test("a repair trims up to its own checkpoint, even if a checkpoint with a higher position exists", async (t) => {
-  const memory = new EntryMemory();
-  memory.files.set(checkpointName(500), []);
-  const { files } = new MemoryEntries(memory);
-  const clock = { ...systemClock, after: (ms, wake) => systemClock.after(ms / SPEED, wake) };
-  const checkpoints = new SharedCheckpoints({ clock, files, onWarning: assert.fail });
-  const backUp = async () => ({ position: 7, bytes: 0, contents: [], async [Symbol.asyncDispose]() {} });
-  const written = Promise.withResolvers<number>();
-  const repair = {
-    isIncomplete: true,
-    async check() {},
-    repair: async (write) => written.resolve(await write()),
-  };
-  t.after(checkpoints.keep({ progress: 7, loggedBytes: 0, backUp }, repair));
-  assert.equal(await written.promise, 7);
-});
-
-test("checkpoints beyond the end of the log do not count, and do not displace a new checkpoint", async (t) => {
-  const memory = new EntryMemory();
-  const entries = new MemoryEntries(memory);
-  for (let position = 1; position <= 9; position++) await entries.put(position, Uint8Array.of(position));
-  await entries.trim(4);
-  // An earlier log has used the same location.
-  for (const position of [500, 600]) memory.files.set(checkpointName(position), []);
-  const clock = { ...systemClock, after: (ms, wake) => systemClock.after(ms / SPEED, wake) };
-  const checkpoints = new SharedCheckpoints({ clock, files: entries.files, onWarning: assert.fail });
-  const backUp = async () => ({ position: 7, bytes: 0, contents: [], async [Symbol.asyncDispose]() {} });
-  const confirmLeader = async () => {};
-  const repair = new LogRepair({ clock, entries, values: new Map(), confirmLeader, onWarning() {} });
-  const check = t.mock.method(repair, "check");
-  t.after(checkpoints.keep({ progress: 9, loggedBytes: 0, backUp }, repair));
-  await until(() => check.mock.callCount() >= 2);
-  assert.deepEqual(await entries.files.list(), [7, 500, 600].map(checkpointName));
-  assert.deepEqual([checkpoints.newest, checkpoints.trimMax], [7, 0]);
-});
-
-test("failed periodic checkpoints do not lengthen the retry delay of a repair", async (t) => {
-  const delays: number[] = [];
-  const after = (ms, wake) => {
-    delays.push(ms);
-    return systemClock.after(0, wake);
-  };
-  const { files } = new MemoryEntries(new EntryMemory());
-  const checkpoints = new SharedCheckpoints({ clock: { ...systemClock, after }, files, onWarning() {} });
-  const fail = () => Promise.reject(new Error("no leader"));
-  const repair = {
-    get isIncomplete() {
-      return delays.length > 2;
-    },
     async check() {},
     repair: fail,
-  };
-  t.after(checkpoints.keep({ progress: 1_000_000, loggedBytes: 0, backUp: fail }, repair));
-  await until(() => delays.length >= 5);
-  assert.deepEqual(delays.slice(1, 5), [30_000, 30_000, 1_000, 2_000]);
+  });
+  for (let count = 0; count < 7; count++) await tick();
+  assert.deepEqual(delays.slice(1), [1_000, 2_000, 4_000, 8_000, 16_000, 30_000, 30_000]);
+});
+
+test("a repair trims up to its own checkpoint, even if a checkpoint with a higher position exists", async () => {
+  const shop = new Installation();
+  shop.bucket.files.set(checkpointName(500, new Uint8Array(16)), []);
+  let written;
+  const repair = async (write) => (written = await write());
+  await (await shop.lead({ isIncomplete: true, async check() {}, repair })).tick();
+  assert.equal(written, 2);
+});
+
+test("failed periodic checkpoints do not lengthen the retry delay of a repair", async () => {
+  const repair = { isIncomplete: false, async check() {}, repair: fail };
+  const { subject, delays, write } = await new Installation().lead(repair);
+  subject.backUp = fail;
+  await write(2);
+  repair.isIncomplete = true;
+  await write(2);
+  assert.deepEqual(delays.slice(1), [30_000, 30_000, 1_000, 2_000]);
 });

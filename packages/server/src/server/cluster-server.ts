@@ -4,7 +4,7 @@
  */
 
 import { HoldfastError, type ClusterInfo } from "@holdfast/protocol";
-import { type EntryStore, SharedLog, type SharedFiles } from "@holdfast/storage/shared";
+import { type EntryStore, SharedLog } from "@holdfast/storage/shared";
 
 import packageJson from "../../package.json" with { type: "json" };
 import type { ClusterAccess } from "../admin/admin-settings.ts";
@@ -15,10 +15,11 @@ import { identifier, readAdminTokens } from "../admin/operators.ts";
 import { SAMPLES } from "../admin/partitions/server-status.ts";
 import type { Problem } from "../admin/problems.ts";
 import { backupFiles } from "../backup/backup-place.ts";
-import { backUp } from "../backup/engine-backup.ts";
+import { backUp, paced } from "../backup/engine-backup.ts";
 import { systemClock } from "../base/clock.ts";
 import { diskSpace } from "../base/disk-use.ts";
 import { iso } from "../base/shown-time.ts";
+import { checkpointOwner, verifyCheckpoint, type CheckpointStorage } from "../cluster/checkpoint-storage.ts";
 import { Fitness } from "../cluster/fitness.ts";
 import { forwarding, receiveForwarded } from "../cluster/forwarding.ts";
 import { noteEntry, requireLastEntry } from "../cluster/last-entry.ts";
@@ -160,7 +161,7 @@ type Agreed = { readonly logId: string; readonly agreed: ReadonlyMap<string, Uin
 class ClusterServer implements ClusterAccess {
   readonly #parts: Parts & Agreed;
   readonly #node: Node;
-  readonly #files: SharedFiles;
+  readonly #storage: CheckpointStorage;
   /** Aborts requests to the checkpoint store, which would otherwise be retried for minutes. */
   readonly #closing = new AbortController();
   readonly #checkpoints: SharedCheckpoints;
@@ -266,10 +267,13 @@ class ClusterServer implements ClusterAccess {
       environment: process.env,
       signal: this.#closing.signal,
     };
-    this.#files = place === "" ? entries.files : backupFiles(place, s3);
+    const owner = checkpointOwner(values["log.url"]);
+    const bucket = place === "" ? undefined : { files: backupFiles(place, s3), owner };
+    this.#storage = { backend: entries.files, bucket };
     this.#checkpoints = new SharedCheckpoints({
       clock: systemClock,
-      files: this.#files,
+      storage: this.#storage,
+      verify: (contents) => verifyCheckpoint(paced(contents, values["backup.rateMax"])),
       logBytesMax: entries.bytesMax,
       limits: { ...defaultDueLimits, entries: values["cluster.checkpointEntries"] },
       onWarning: log.warn,
@@ -287,15 +291,13 @@ class ClusterServer implements ClusterAccess {
     this.#member = new Member({
       clock: systemClock,
       node,
-      openLog: async () => {
-        await this.#checkpoints.look();
-        return SharedLog.open({
+      openLog: () =>
+        SharedLog.open({
           store: entries,
           writer: writerOf(node),
           edition: EDITION,
           trimMax: () => this.#checkpoints.trimMax,
-        });
-      },
+        }),
       openStandby: (shared) => this.#openStandby(shared),
       takeOverMs,
       whyUnfit: () => this.#fitness.whyUnfit(),
@@ -473,7 +475,7 @@ class ClusterServer implements ClusterAccess {
     const onNotice = serverLog.warn;
     const place = replicaDirectory(directory.path, onNotice);
     await requireLastEntry(directory.path, log);
-    const store = await openReplica({ place, log, files: this.#files, onNotice });
+    const store = await openReplica({ place, log, storage: this.#storage, onNotice });
     opened.defer(() => store.close());
     const { promise: failed, resolve: fail } = Promise.withResolvers<Error>();
     const engine = await Engine.recover({
@@ -496,7 +498,7 @@ class ClusterServer implements ClusterAccess {
       opened: end,
       serve: async () => {
         const handlers = await this.#serve(engine, store, end);
-        end.defer(this.#keepCheckpoints(engine));
+        end.defer(this.#keepCheckpoints(engine, log));
         this.partition?.serve(engine.partitions, () => this.info());
         this.#serving = handlers;
         this.#receive(handlers);
@@ -515,17 +517,19 @@ class ClusterServer implements ClusterAccess {
     return serveEngine(engine, { ...parts, peers: options.partition?.peers }, opened);
   }
 
-  #keepCheckpoints(engine: Engine): () => void {
+  #keepCheckpoints(engine: Engine, log: SharedLog): () => void {
     const { prepared, entries, agreed } = this.#parts;
     const { values } = prepared.config;
     this.#repair = new LogRepair({
       clock: systemClock,
       entries,
+      log,
       values: agreed,
       confirmLeader: () => new Promise((resolve, reject) => engine.whenLeading(resolve, reject)),
       onWarning: prepared.log.warn,
     });
     const subject = {
+      log,
       get progress() {
         return engine.progress;
       },

@@ -20,8 +20,8 @@ import { type EntryStore, LogMovedError, NO_MARK_BYTES, SharedLog } from "@holdf
 
 import { backUp } from "../backup/engine-backup.ts";
 import { systemClock } from "../base/clock.ts";
+import { checkpointName } from "../cluster/checkpoint-storage.ts";
 import { openReplica, replicaDirectory } from "../cluster/replica.ts";
-import { checkpointName } from "../cluster/shared-checkpoints.ts";
 import { Engine } from "../engine/engine.ts";
 import { identityKeyPath } from "../invoker/identity-key.ts";
 import { LOG_MARK_KEY } from "../partition/checkpointer.ts";
@@ -97,7 +97,7 @@ export async function copyLogToShared({
       yield piece;
     }
   };
-  await entries.files.write(checkpointName(position), contents(), backup.bytes);
+  await entries.files.write(checkpointName(position, NO_MARK_BYTES), contents(), backup.bytes);
   return { position, bytes: backup.bytes };
 }
 
@@ -152,7 +152,7 @@ export async function copyLogToDirectory({
   const place = replicaDirectory(directory, onNotice);
   // Until the copy is complete, a server must not start on this directory.
   if (!isMarkedMoved(directory)) noteMoved(directory, shownAddress(url));
-  const store = await openReplica({ place, log, files: entries.files, onNotice });
+  const store = await openReplica({ place, log, storage: { backend: entries.files }, onNotice });
   opened.defer(() => store.close());
   const engine = await recover(log, store, placement, opened);
   requireUnmoved();

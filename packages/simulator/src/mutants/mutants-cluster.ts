@@ -5,7 +5,7 @@ import type { Mutant } from "./mutant.ts";
 const LOG = "packages/storage/src/shared/shared-log.ts";
 const MEMBER = "packages/server/src/cluster/member.ts";
 const FITNESS = "packages/server/src/cluster/fitness.ts";
-const CHECKPOINTS = "packages/server/src/cluster/shared-checkpoints.ts";
+const CHECKPOINTS = "packages/server/src/cluster/checkpoint-catalog.ts";
 
 export const clusterMutants: readonly Mutant[] = [
   {
@@ -91,7 +91,7 @@ export const clusterMutants: readonly Mutant[] = [
     breaks:
       "The log is trimmed up to the newest checkpoint, so there is no fallback if that checkpoint is corrupt.",
     file: CHECKPOINTS,
-    find: "    return this.#positions.length < KEPT ? 0 : (this.#positions[0] ?? 0);",
+    find: '    return this.#tracked.filter(({ status }) => status === "verified")[RETAINED - 1]?.position ?? 0;',
     replace: "    return this.newest;",
   },
   {

@@ -71,12 +71,22 @@ export interface EntryStore {
  */
 export type InspectLogs = (suffixes: readonly string[]) => void;
 
+/** A part of a shared file was lost, or the file was removed while it was being read. */
+export class FileIncompleteError extends Error {
+  override readonly name = "FileIncompleteError";
+
+  constructor(file: string) {
+    super(`File ${file} is incomplete, or was removed while it was being read`);
+  }
+}
+
 /** Large files that all servers can read. */
 export interface SharedFiles {
   /** Returns the names of the complete files, in sorted order. */
   list(): Promise<readonly string[]>;
   /** Writes a file of `bytes` bytes. The file exists once this resolves, and not before. */
   write(name: string, contents: AsyncIterable<Uint8Array>, bytes: number): Promise<void>;
+  /** Fails with `FileIncompleteError` if a part of the file is missing. */
   read(name: string): AsyncIterable<Uint8Array>;
   remove(name: string): Promise<void>;
 }

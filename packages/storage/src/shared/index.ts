@@ -7,6 +7,7 @@ export type {
   SharedFiles,
   StoredEntry,
 } from "./entry-store.ts";
+export { FileIncompleteError } from "./entry-store.ts";
 export { decodeEntry, NO_MARK_BYTES } from "./entry.ts";
 export { EntryMemory, MemoryEntries, type Carry } from "./memory-entries.ts";
 export { newMarkerId, putMarker, readMarker, type PartitionMarker } from "./partition-marker.ts";

@@ -214,6 +214,44 @@ export class SharedLog implements PartitionLog {
     return true;
   }
 
+  /**
+   * Returns true if the backend's entries continue from this mark at `position`. Returns false for another history, for a
+   * position after `tail`, and if the following entry was trimmed.
+   */
+  async confirms(position: number, mark: Uint8Array): Promise<boolean> {
+    const expected = Buffer.from(mark).toString("latin1");
+    const { end } = this;
+    if (position > end.position || position + 1 < this.#first) return false;
+    const [next] = await readWhole(this.#store, position + 1);
+    if (next !== undefined) return next.previous === expected;
+    if (position < end.position) {
+      await this.#requireTrimmed(position + 1);
+      return false;
+    }
+    // A log that starts after a copied checkpoint has no entry until it has a leader.
+    const [last] = end.epoch === 0 ? [end] : await readWhole(this.#store, position);
+    return last?.mark === expected;
+  }
+
+  /** Advances `tail` to the entries that were stored since the log was opened. Call this before reading anything. */
+  async catchUp(): Promise<void> {
+    const { last } = await this.#store.range();
+    while (this.tail() < last) if ((await this.next()).length === 0) return;
+  }
+
+  /**
+   * Verifies the stored entries that one request returns, starting at `from`. Returns the position for the next call, which
+   * starts over after the newest entry. Fails with `LogCorruptError`.
+   */
+  async verify(from: number): Promise<number> {
+    const tail = this.tail();
+    const at = Math.max(from, (await this.#store.range()).first);
+    if (at > tail) return 0;
+    const last = (await readWhole(this.#store, at)).at(-1)?.position;
+    if (last === undefined) return await this.#requireTrimmed(at);
+    return last < tail ? last + 1 : 0;
+  }
+
   async *read(from: number): AsyncIterable<LogBatch> {
     if (!Number.isSafeInteger(from) || from < 1) throw new Error(`Cannot read the log from position ${from}`);
     const to = this.tail();
@@ -452,10 +490,11 @@ export class SharedLog implements PartitionLog {
     return "ok";
   }
 
-  /** Fails if the log has lost entries that this process has seen. */
+  /** Fails if the log has lost entries that this process has seen, or if its next entry exists but cannot be read. */
   async #requireTail(): Promise<void> {
     const { last } = await this.#store.range();
     if (last < this.tail()) throw damaged(this.tail(), `it now ends at ${last}`);
+    if (last > this.tail()) await this.#entriesAt(this.tail() + 1, this.#end.mark);
   }
 
   #advance(end: LogEnd): void {

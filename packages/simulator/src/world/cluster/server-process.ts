@@ -108,7 +108,8 @@ export class ServerProcess {
     this.#entries = new MemoryEntries(system.memory, system.carryFor(number, lifetime));
     this.#checkpoints = new SharedCheckpoints({
       clock: this.#slowClock,
-      files: this.#entries.files,
+      storage: { backend: this.#entries.files },
+      verify: async (contents) => void deserialize(await wholeOf(contents)),
       limits: { logBytes: Number.POSITIVE_INFINITY, entries: cluster.checkpointEntries },
       onWarning: () => {},
     });
@@ -124,9 +125,8 @@ export class ServerProcess {
     this.#member = new Member({
       clock: this.#slowClock,
       node,
-      openLog: async () => {
-        await this.#checkpoints.look();
-        return SharedLog.open({
+      openLog: () =>
+        SharedLog.open({
           store: this.#entries,
           writer: writerOf(node),
           edition: EDITION,
@@ -134,8 +134,7 @@ export class ServerProcess {
           nonce: () => nonces.bytes(NONCE_BYTES),
           now: () => clock.elapsed(),
           wait: (ms) => new Promise((resolve) => void lifetime.after(ms, resolve)),
-        });
-      },
+        }),
       openStandby: (log) => this.#openStandby(log),
       takeOverMs: cluster.takeOverMs,
       whyUnfit: () => this.#fitness.whyUnfit(),
@@ -197,8 +196,8 @@ export class ServerProcess {
 
   async #openStandby(log: SharedLog): Promise<Standby> {
     await using opened = new AsyncDisposableStack();
-    const { files } = this.#entries;
-    const store = await openReplica({ place: this.#place(), log, files, onNotice: () => {} });
+    const storage = { backend: this.#entries.files };
+    const store = await openReplica({ place: this.#place(), log, storage, onNotice: () => {} });
     opened.defer(() => store.close());
     const { promise: failed, resolve: fail } = Promise.withResolvers<Error>();
     this.#standbys += 1;
@@ -223,7 +222,7 @@ export class ServerProcess {
       failed,
       opened: end,
       serve: () => {
-        end.defer(this.#keepCheckpoints(engine));
+        end.defer(this.#keepCheckpoints(engine, log));
         this.#serving = { engine, ...this.#surroundings.handlersOf(engine) };
       },
       stopServing: () => (this.#serving = undefined),
@@ -263,9 +262,10 @@ export class ServerProcess {
     };
   }
 
-  #keepCheckpoints(engine: Engine): () => void {
+  #keepCheckpoints(engine: Engine, log: SharedLog): () => void {
     const { storeMemory } = this.#machine;
     return this.#checkpoints.keep({
+      log,
       get progress() {
         return engine.progress;
       },
