@@ -51,8 +51,7 @@ export function replicaDirectory(
   requireNoOwnLog(directory);
   return {
     name: directory,
-    // Skip the integrity check, because the other servers are waiting. Every row is verified when it is read, and the shared
-    // storage has an intact copy of any damaged data.
+    // Skip the integrity check, because the other servers are waiting. The store is checked in the background.
     open: () => SqliteStore.open({ dir: directory, checkedBytesMax: 0, onNotice }),
     replace: (checkpoint) => replaceStore(checkpoint, directory),
     remove: () => removeStore(directory),

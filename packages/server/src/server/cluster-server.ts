@@ -478,6 +478,8 @@ class ClusterServer implements ClusterAccess {
     const store = await openReplica({ place, log, storage: this.#storage, onNotice });
     opened.defer(() => store.close());
     const { promise: failed, resolve: fail } = Promise.withResolvers<Error>();
+    // The engine watches for damage only while it leads. A damaged follower must stop before it takes over.
+    store.onDamaged(fail);
     const engine = await Engine.recover({
       ...engineOptions(options, {
         log,

@@ -68,6 +68,12 @@ export class SearchThread {
     return reply.found;
   }
 
+  /** Runs the next slice of this thread's scrub. Returns true when the whole store has been checked. */
+  async scrub(file: number, sliceMs: number): Promise<boolean> {
+    const reply = await this.#ask({ kind: "scrub", file, sliceMs });
+    return reply.kind === "scrubbed" && reply.isComplete;
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true;
     if (this.#running === undefined) return;

@@ -1,4 +1,4 @@
-/** The thread for searches and counts. It has its own connection, and each request sees the newest commit. */
+/** The thread for searches, counts and scrubs. It has its own connection, and each request sees the newest commit. */
 
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { parentPort, workerData } from "node:worker_threads";
@@ -11,6 +11,7 @@ import { asDamage, messageOf, UnreadableValueError } from "./store-damage.ts";
 import { statementsOf } from "./store-file.ts";
 import { StoreRows } from "./store-rows.ts";
 import { openForReading } from "./store-schema.ts";
+import { scrub } from "./store-scrub.ts";
 import { SELECT_STATE, stateOf, type StoreState } from "./store-state.ts";
 import {
   StoreCorruptError,
@@ -34,6 +35,7 @@ export type SearchRequest =
   | { readonly kind: "tag"; readonly query: TagQuery }
   | { readonly kind: "keys"; readonly query: KeyQuery }
   | { readonly kind: "labels"; readonly text: string }
+  | { readonly kind: "scrub"; readonly file: number; readonly sliceMs: number }
   | { readonly kind: "close" };
 
 /** The thread sends one reply for each request except "close", in order. */
@@ -44,6 +46,7 @@ export type SearchReply =
   | { readonly kind: "tag"; readonly counts: TagCounts }
   | { readonly kind: "keys"; readonly ids: readonly string[] }
   | { readonly kind: "labels"; readonly found: FoundLabels }
+  | { readonly kind: "scrubbed"; readonly isComplete: boolean }
   /** `damage` is set if the store is damaged. */
   | { readonly kind: "failed"; readonly message: string; readonly damage?: StoreDamageReport };
 
@@ -56,6 +59,7 @@ class Searcher {
   readonly #search: InvocationSearch;
   readonly #rows: StoreRows;
   readonly #failures: FailureSearch;
+  #scrub: Iterator<void> | undefined;
   #state: StoreState | undefined;
 
   constructor(path: string) {
@@ -78,6 +82,10 @@ class Searcher {
     try {
       if (request.kind === "find") return { kind: "found", hits: this.#search.find(request.query) };
       const { groups } = this.#currentState();
+      if (request.kind === "scrub") {
+        this.#scrub ??= scrub({ ...request, database: this.#database, path: this.#path });
+        return { kind: "scrubbed", isComplete: this.#scrub.next().done === true };
+      }
       if (request.kind === "failures")
         return { kind: "failures", found: this.#failures.find(request.query, groups) };
       if (request.kind === "tag")

@@ -7,10 +7,11 @@ import { keysIn, PackedWrites } from "@holdfast/engine/packed-writes";
 
 import { InvocationSearch } from "./invocation-search.ts";
 import { FILTERED_TABLES, KnownKeys, type FilteredTable } from "./known-keys.ts";
+import { ScrubSchedule } from "./scrub-schedule.ts";
 import { SearchThread } from "./search-thread.ts";
-import { asDamage, storeDamage, type DamagedPlace } from "./store-damage.ts";
+import { asDamage, messageOf, storeDamage, type DamagedPlace } from "./store-damage.ts";
 import { statementsOf } from "./store-file.ts";
-import { prepareStoreFile } from "./store-preparation.ts";
+import { markDamaged, prepareStoreFile } from "./store-preparation.ts";
 import { StoreRows } from "./store-rows.ts";
 import { openForReading } from "./store-schema.ts";
 import { SELECT_STATE, stateOf, type StoreState } from "./store-state.ts";
@@ -52,7 +53,9 @@ export type SqliteStoreOptions = {
   readonly fileBytesMax?: number;
   /** The size of the largest store that is fully checked when it is opened. Default: 8 MiB. */
   readonly checkedBytesMax?: number;
-  /** Called when a store in an older format is migrated to the current one, which can take minutes. */
+  /** The delay before the first background check, in ms. Default: 30 seconds. */
+  readonly firstScrubMs?: number;
+  /** Called when a store in an older format is migrated, which can take minutes, and when a background check cannot run. */
   readonly onNotice?: (message: string) => void;
 };
 
@@ -69,6 +72,7 @@ export class SqliteStore implements CheckpointStore {
   readonly #search: InvocationSearch;
   readonly #searches: SearchThread;
   readonly #longSearches: SearchThread;
+  readonly #scrubs: ScrubSchedule;
   readonly #known: KnownKeys;
   /** The state as of the last commit. It is reloaded on the first use after each commit. */
   #state: StoreState | undefined;
@@ -80,7 +84,7 @@ export class SqliteStore implements CheckpointStore {
   /** Resolves once the last commit's write-ahead log has been moved into the database, if a move was due. */
   #settled: Promise<void> | undefined;
   #closed = false;
-  /** The file descriptor used for copies. It is closed last, because closing it releases SQLite's locks on the file. */
+  /** The file descriptor used for copies and scrubs. It is closed last, because closing it releases SQLite's locks on the file. */
   #file: number | undefined;
   #isCopying = false;
 
@@ -91,16 +95,16 @@ export class SqliteStore implements CheckpointStore {
     await prepareStoreFile(path, options);
     const reader = openForReading(path);
     try {
-      return new SqliteStore(path, reader, options.fileBytesMax);
+      return new SqliteStore(path, reader, options);
     } catch (error) {
       reader.close();
       throw error;
     }
   }
 
-  private constructor(path: string, reader: DatabaseSync, fileBytesMax: number | undefined) {
+  private constructor(path: string, reader: DatabaseSync, options: SqliteStoreOptions) {
     this.#path = path;
-    this.#fileBytesMax = fileBytesMax;
+    this.#fileBytesMax = options.fileBytesMax;
     this.#reader = reader;
     this.#statement = statementsOf(reader);
     this.#searches = new SearchThread({ path });
@@ -113,6 +117,19 @@ export class SqliteStore implements CheckpointStore {
     this.#appliedPosition = this.#reading({ table: "store" }, () => this.#currentState().appliedPosition);
     this.#rows = this.#reading({ table: "store" }, () => new StoreRows(reader, path));
     this.#known = new KnownKeys({ readKeys: (table, after, limit) => this.#keysBehind(table, after, limit) });
+    this.#scrubs = new ScrubSchedule({
+      path,
+      file: () => this.#descriptor(),
+      firstMs: options.firstScrubMs,
+      onError: (error) => {
+        if (error instanceof StoreCorruptError) this.#noted(error);
+        else options.onNotice?.(`The background check of ${path} could not run: ${messageOf(error)}`);
+      },
+    });
+  }
+
+  #descriptor(): number {
+    return (this.#file ??= openSync(this.#path, "r"));
   }
 
   get filePath(): string {
@@ -244,7 +261,7 @@ export class SqliteStore implements CheckpointStore {
     this.#known.close();
     // Ignore the error here, because the caller of `commit` receives it.
     await this.#committing?.catch(() => undefined);
-    await Promise.all([this.#searches.close(), this.#longSearches.close()]);
+    await Promise.all([this.#searches.close(), this.#longSearches.close(), this.#scrubs.close()]);
     // Close the writing connection last, so that SQLite empties and removes the write-ahead log.
     this.#reader.close();
     await this.#thread?.close();
@@ -259,8 +276,7 @@ export class SqliteStore implements CheckpointStore {
     if (this.#isCopying) throw this.#noCopy("another copy is in progress");
     this.#isCopying = true;
     try {
-      this.#file ??= openSync(this.#path, "r");
-      return await this.#beginCopy(this.#file);
+      return await this.#beginCopy(this.#descriptor());
     } catch (error) {
       this.#isCopying = false;
       throw this.#noted(error);
@@ -402,6 +418,7 @@ export class SqliteStore implements CheckpointStore {
   #noted(error: unknown): unknown {
     if (error instanceof StoreCorruptError && this.#damage === undefined) {
       this.#damage = error;
+      markDamaged(this.#path);
       this.#onDamaged?.(error);
     }
     return error;

@@ -3,7 +3,7 @@
  * does not load the engine, which only upgrades need.
  */
 
-import { closeSync, openSync, statSync } from "node:fs";
+import { closeSync, existsSync, openSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import type { DatabaseSync } from "node:sqlite";
 
@@ -20,6 +20,18 @@ const FILE_MODE = 0o600;
 
 /** A store up to this size is fully checked when it is opened, which takes 100 to 200 ms. */
 const CHECKED_BYTES_MAX = 8 * 1024 * 1024;
+
+/** The suffix of an empty file that forces a full check of the store, whatever its size. */
+const DAMAGED = ".damaged";
+
+/** Records that damage was found, so that a restart does not serve from the store until the next scrub finds it again. */
+export function markDamaged(path: string): void {
+  try {
+    writeFileSync(path + DAMAGED, "", { mode: FILE_MODE });
+  } catch {
+    // A failing disk must not hide the error that reports the damage.
+  }
+}
 
 export type PrepareOptions = {
   /** The size of the largest store that is fully checked. */
@@ -44,10 +56,12 @@ export async function prepareStoreFile(path: string, options: PrepareOptions): P
       await upgradeStore(database, old, { path, ...options });
       database = openForWriting(path);
     }
-    // A small store is fully checked now. In a larger store, each row is checked when it is read.
-    const isChecked = statSync(path).size <= (options.checkedBytesMax ?? CHECKED_BYTES_MAX);
+    // A small store is fully checked now. In a larger store, each row is checked when it is read, and by `scrub`.
+    const isMarked = existsSync(path + DAMAGED);
+    const isChecked = isMarked || statSync(path).size <= (options.checkedBytesMax ?? CHECKED_BYTES_MAX);
     const [found] = isChecked ? damageIn(database, PRESENT_FORMAT) : [schemaDamage(database, PRESENT_FORMAT)];
     if (found !== undefined) throw storeDamage(path, found, found.what);
+    if (isMarked) rmSync(path + DAMAGED);
     if (RENUMBERED_FORMATS.includes(format)) {
       // Update the format number in one synced commit. The log is opened only afterward, so an older program never finds new
       // records together with the old format number.

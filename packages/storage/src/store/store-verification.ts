@@ -17,10 +17,11 @@ export type FoundDamage = { readonly table: string; readonly key?: string; reado
 
 export const CHANGED = "it does not match its checksum";
 const SELECT_SCHEMA = "SELECT type, name, tbl_name, sql FROM sqlite_schema ORDER BY type, name";
-/** Selects all journal chunks in order, with the ids of their invocations. */
-export const SELECT_CHUNKS = `
+/** Selects all journal chunks, with the ids of their invocations. */
+export const SELECT_UNORDERED_CHUNKS = `
   SELECT place, id, place & ${2 ** PLACE_BITS - 1} AS first, journal.value, journal.checksum
-  FROM journal LEFT JOIN invocations ON number = place >> ${PLACE_BITS} ORDER BY place`;
+  FROM journal LEFT JOIN invocations ON number = place >> ${PLACE_BITS}`;
+export const SELECT_CHUNKS = `${SELECT_UNORDERED_CHUNKS} ORDER BY place`;
 
 type Row = Readonly<Record<string, unknown>>;
 
