@@ -85,7 +85,7 @@ if (IS_UPDATING && !existsSync(FIXTURE))
     for (const name of ["in-outbox", "removed", "replaced"])
       await client.send(posts.publish, keyIn(1, name), name, { delay: CENTURY, singleton: "replace" });
     await stop(1);
-    await client.call(desk.remove, keyIn(1, "in-outbox"));
+    await assert.rejects(client.emit(removed, keyIn(1, "in-outbox")), { code: "outcome-unknown" });
     cpSync(data.path, FIXTURE, {
       recursive: true,
       filter: (path) => !/lock\.[\w-]+$|-shm$|\.spare$/.test(path),

@@ -1,7 +1,7 @@
 /** Carries the messages between two partitions over a peer connection, and reconnects while the sender is the leader. */
 
 import type { Clock } from "../base/clock.ts";
-import type { PartitionLinks, Progress } from "../partition/partition-links.ts";
+import type { MessageBatch, PartitionLinks, Progress } from "../partition/partition-links.ts";
 import type { Lead, LeaderWatch } from "./leader-watch.ts";
 import { acceptLink, dialLink } from "./link-handshake.ts";
 import { LinkSocket } from "./link-socket.ts";
@@ -14,11 +14,7 @@ const FROM_HEADER = "x-holdfast-from-partition";
 const RETRY_MS_MAX = 1_000;
 
 /** The body of a batch is the concatenation of its messages. */
-type BatchHead = {
-  readonly first: number;
-  readonly configVersion: number;
-  readonly lengths: readonly number[];
-};
+type BatchHead = Omit<MessageBatch, "messages"> & { readonly lengths: readonly number[] };
 
 export type MessageRoute = {
   readonly from: number;
@@ -66,9 +62,9 @@ function sendTo({ node }: Lead, route: MessageRoute, signal: AbortSignal): Promi
         },
       });
       const endpoint = links.openOutgoing(to, {
-        send: ({ first, configVersion, messages }) => {
+        send: ({ messages, ...head }) => {
           const lengths = messages.map(({ length }) => length);
-          socket?.send({ first, configVersion, lengths }, Buffer.concat(messages));
+          socket?.send({ ...head, lengths }, Buffer.concat(messages));
         },
         close,
       });
@@ -95,10 +91,10 @@ export function receiveMessages(partition: number, leading: () => LeadingLinks |
       return;
     const close = (): void => socket.close();
     const socket = new LinkSocket<Progress, BatchHead>(raw, begun, {
-      onMessage: ({ first, configVersion, lengths }, body) => {
+      onMessage: ({ lengths, ...head }, body) => {
         let end = 0;
         const messages = lengths.map((length) => body.subarray(end, (end += length)));
-        endpoint.receive({ first, configVersion, messages });
+        endpoint.receive({ ...head, messages });
       },
       onClosed: () => {
         current.over.removeEventListener("abort", close);

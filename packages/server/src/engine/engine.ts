@@ -144,6 +144,7 @@ export class Engine implements EngineAccess {
       position: () => processor.durablePosition,
       whenLeading: (act) => processor.whenLeading(act),
       wireFor,
+      eventBarrier: () => this.links?.barrier,
       onDeploymentsChanged: () => this.#dropStaleWires(),
       sendOnWires: () => {
         for (const { wire } of this.#wires.values()) wire.send();
@@ -228,7 +229,7 @@ export class Engine implements EngineAccess {
       // Register before the processor starts, so that no attempt runs with the previous process's manifest.
       for (const [name, endpoint] of this.#endpoints) await this.#registerInProcess(name, endpoint);
       await this.#processor.start(this.#gate ?? this.#invoker, wasCrash, (keys) =>
-        recordsOfTimers(this, keys),
+        recordsOfTimers(this, this.links?.timeouts.admit(keys) ?? keys),
       );
     } catch (error) {
       this.abandon();

@@ -18,6 +18,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { AttemptOutcome, HandlerMeter } from "../metrics/handler-meters.ts";
+import { isEmit, waitsForEvents, type EventBarrier } from "../partition/event-barrier.ts";
 import type { AttemptSpan } from "../tracing/invocation-tracer.ts";
 import type { Sent } from "./bounded-failure.ts";
 import type { DigestingListener } from "./digesting-listener.ts";
@@ -99,6 +100,10 @@ export class AttemptSession {
   earlyRequest: EarlySuspension | undefined;
   /** Proposes the loss of the attempt. It must run after the pending messages have been proposed. */
   proposeLoss: (() => void) | undefined;
+  /** Set if there are several partitions. */
+  barrier: EventBarrier | undefined;
+  /** True from an event until the next message that must wait for it. That message starts a new record. */
+  #followsEvent = false;
   /** The records to propose, oldest first. */
   readonly #pending: Pending[] = [];
   #isOver = false;
@@ -149,7 +154,10 @@ export class AttemptSession {
     const sent = { type: message.type, body, message };
     const cost = ADDRESSED_COMMANDS.has(message.type) ? ADDRESSED_COMMAND_COST : 1;
     const calls = message.type === MessageType.Call || message.type === MessageType.OneWayCall ? 1 : 0;
-    if (last === undefined || last.cost + cost > RECORD_MESSAGES_MAX) {
+    const startsRecord = this.#followsEvent && waitsForEvents(message);
+    if (startsRecord) this.#followsEvent = false;
+    else if (this.barrier !== undefined && isEmit(message)) this.#followsEvent = true;
+    if (last === undefined || startsRecord || last.cost + cost > RECORD_MESSAGES_MAX) {
       this.#pending.push({ messages: [sent], bytes, cost, calls });
     } else {
       last.messages.push(sent);
@@ -166,6 +174,11 @@ export class AttemptSession {
 
   get hasPending(): boolean {
     return this.#pending.length > 0;
+  }
+
+  /** True if the next record must not overtake the invocation's events. */
+  get waitsForEvents(): boolean {
+    return this.barrier !== undefined && this.#pending[0]?.messages.some(waitsForEvents) === true;
   }
 
   /** If the next record is a fan-out, the estimated number of messages that its callees will send. Otherwise, 0. */

@@ -18,7 +18,6 @@ import {
   type DeliverEffect,
   type Effect,
   type Invocation,
-  type RecordBody,
   type StartAttemptEffect,
   type Tables,
 } from "@holdfast/engine";
@@ -31,13 +30,9 @@ import {
   type AwaitingSet,
 } from "@holdfast/protocol";
 
-import type { BodyProcessor } from "../bodies/body-processor.ts";
-import type { AttemptOutcome, HandlerMeters } from "../metrics/handler-meters.ts";
-import type { EngineClock } from "../partition/engine-clock.ts";
-import type { InvocationIds } from "../partition/invocation-ids.ts";
+import type { AttemptOutcome } from "../metrics/handler-meters.ts";
+import { isEmit } from "../partition/event-barrier.ts";
 import type { AttemptEffects } from "../partition/processor.ts";
-import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
-import type { FailureListener } from "./attempt-failure.ts";
 import {
   isOnlyWaiting,
   LOSSES_PAUSE_MS,
@@ -58,13 +53,14 @@ import { DigestingListener } from "./digesting-listener.ts";
 import { Capacity } from "./early-suspension.ts";
 import { inEngineTime } from "./engine-time.ts";
 import { logFailure, logSent } from "./failure-reports.ts";
+import type { InvokerOptions } from "./invoker-options.ts";
 import { JournalBudget } from "./journal-budget.ts";
 import { isHeldByPause, mustRetryInTurn } from "./limited-attempts.ts";
 import { RestingKeys } from "./resting-keys.ts";
 import { SessionOpener } from "./session-opener.ts";
 import { silentIds } from "./silent-attempts.ts";
 import { TickQueue } from "./tick-queue.ts";
-import { replaceVerdict, waitIfUnfit, type HadOtherCode } from "./unfit-code.ts";
+import { replaceVerdict, waitIfUnfit } from "./unfit-code.ts";
 import type { NoWire, Session, SessionListener, Wire } from "./wire.ts";
 
 /** The number of messages after which a tick proposes no further record. */
@@ -84,36 +80,6 @@ export type DrainTimes = {
   readonly ms: number;
   /** The timeout for steps that can be handed over to the next server. */
   readonly handOverMs: number;
-};
-
-export type InvokerOptions = {
-  readonly clock: EngineClock;
-  readonly tables: Tables;
-  readonly bodies: BodyProcessor;
-  readonly ids: InvocationIds;
-  readonly meters: HandlerMeters;
-  /** The maximum number of concurrent attempts. Further attempts wait in the order in which they became due. */
-  readonly attemptsMax: number;
-  /** See `JournalBudget`. */
-  readonly journalBudgetBytes: number;
-  /** Throws if the record cannot be encoded. */
-  readonly submit: (body: RecordBody, done: () => void) => void;
-  /** Requests a call to `flush` at the end of the current tick. */
-  readonly requestTurn: () => void;
-  /** Returns the position up to which the log is durable. */
-  readonly position: () => number;
-  /** Calls `act` once it is certain that no other process has taken over. Waits only if the log is shared. */
-  readonly whenLeading: (act: () => void) => void;
-  /** Returns the transport for a deployment, or the reason why there is none. */
-  readonly wireFor: (deployment: string) => Wire | NoWire;
-  readonly onDeploymentsChanged: () => void;
-  /** Flushes the buffered messages of every transport. */
-  readonly sendOnWires: () => void;
-  /** Undefined if tracing is off. */
-  readonly tracer: InvocationTracer | undefined;
-  /** Undefined if failures are not logged. */
-  readonly failureLog: FailureListener | undefined;
-  readonly hadOtherCode?: HadOtherCode | undefined;
 };
 
 export class Invoker implements AttemptEffects {
@@ -148,7 +114,8 @@ export class Invoker implements AttemptEffects {
   constructor(options: InvokerOptions) {
     this.#options = options;
     const { requestTurn } = options;
-    const submitNext = (attempt: AttemptSession): number => this.#submitNext(attempt);
+    const submitNext = (attempt: AttemptSession): number =>
+      this.#isHeld(attempt) ? 1 : this.#submitNext(attempt);
     this.#dirty = new TickQueue(MESSAGES_PER_TICK, submitNext, requestTurn, (each) => each.fanOutCost);
     const handleLoss = (handle: () => void): number => {
       handle();
@@ -181,7 +148,9 @@ export class Invoker implements AttemptEffects {
 
   /** True if messages or losses have not been proposed yet. Their attempts may have ended already. */
   get isRecording(): boolean {
-    return !this.#dirty.isEmpty || this.#continued.size > 0;
+    if (!this.#dirty.isEmpty || this.#continued.size > 0) return true;
+    // The event barrier holds the remaining messages. A replay reproduces all of them, except for the results of steps.
+    return Array.from(this.#unrecorded.values()).some(({ hasPendingStep }) => hasPendingStep);
   }
 
   /** See `EngineAccess.askWhatFor`. */
@@ -288,6 +257,8 @@ export class Invoker implements AttemptEffects {
     }
     const timeouts = tables.handlerSettings(effect.deployment, row.target.service, row.target.handler);
     const attempt = new AttemptSession(row, meters.of(row.target), timeouts, clock.elapsed());
+    attempt.barrier = this.#options.eventBarrier?.();
+    attempt.barrier?.attemptStarted(row);
     this.#budget.reserve(attempt, row);
     attempt.handsOver = wire.handsOver === true;
     this.#abort(effect.id, this.#attempts.get(effect.id)?.attempt ?? 0, "a newer attempt started");
@@ -373,7 +344,8 @@ export class Invoker implements AttemptEffects {
   flushAttempt(id: string): void {
     this.#attempts.get(id)?.listener?.flush();
     const attempt = this.#unrecorded.get(id);
-    if (attempt === undefined) return;
+    // A started step must be recorded so that it can be undone, even if earlier messages then pass the event barrier.
+    if (attempt === undefined || (!attempt.hasPendingStep && this.#isHeld(attempt))) return;
     do this.#submitNext(attempt);
     while (attempt.hasPendingStep);
   }
@@ -408,6 +380,15 @@ export class Invoker implements AttemptEffects {
     });
   }
 
+  /** Returns true if the attempt's next record must wait for the event barrier. The attempt then rejoins `#dirty` later. */
+  #isHeld(attempt: AttemptSession): boolean {
+    if (!attempt.waitsForEvents) return false;
+    const retry = (): void => {
+      if (!this.#closed) this.#dirty.add(attempt, attempt.meter);
+    };
+    return attempt.barrier?.holds(attempt.id, retry) === true;
+  }
+
   /** Proposes the next record of an attempt, and its loss if no messages remain. Returns the cost, in messages. */
   #submitNext(attempt: AttemptSession): number {
     const { tables } = this.#options;
@@ -435,6 +416,8 @@ export class Invoker implements AttemptEffects {
         if (continues && this.#continued.delete(attempt) && !this.#closed)
           this.#dirty.add(attempt, attempt.meter);
       });
+      if (attempt.barrier !== undefined && taken.record.messages.some(isEmit))
+        attempt.barrier.emitted(attempt.id);
       if (continues) this.#continued.add(attempt);
       if (continues && attempt.rowIn(this.#options.tables) === undefined) attempt.discardPending();
       this.#watch.checkIfShort(attempt);

@@ -4,6 +4,7 @@ import { it } from "node:test";
 import { decodePartitionMessage, sentAtOf } from "@holdfast/engine";
 import { REPLY_BYTES_MAX, sendMessage } from "@holdfast/engine/internals";
 
+import { emitKeyed, KEYED_SERVICES, sendKeyed } from "../../../engine/src/testing/business-keys.ts";
 import { object, service } from "../../../engine/src/testing/handlers.ts";
 import { Partitions } from "../../../engine/src/testing/partitions.ts";
 import { VirtualClock } from "../base/virtual-clock.ts";
@@ -123,3 +124,34 @@ for (const completes of [true, false])
     const kinds = batches.map((batch) => batch.map(({ kind }) => kind));
     assert.deepEqual(kinds, [completes ? ["reply", "task"] : ["reply"]]);
   });
+
+it("applies a message only after the events that its sender had applied", () => {
+  const all = new Partitions(3, KEYED_SERVICES);
+  emitKeyed(all.at(0), "stop", "a");
+  all.deliver(0, 1);
+  const from = sendKeyed(all.at(1), "sync/other");
+  const callee = sendKeyed(all.at(1), `org/${all.keyIn(2)}/work`, { from });
+  const { links, clock } = linksOf(all.at(2));
+  const inbox = links.openIncoming(1, { send() {}, close() {} });
+  const channel = { send: (batch) => inbox.receive(batch), close() {} };
+  linksOf(all.at(1)).links.openOutgoing(2, channel).receive({ received: 0, sentAt: 0, flushed: 0 });
+  while (clock.step(100));
+  assert.equal(all.row(callee), undefined);
+  all.deliver(0, 2);
+  while (clock.step(200));
+  assert.equal(all.row(callee).status, "running");
+});
+
+it("sends no flush request to an older coordinator, and waits for its acknowledgement instead", () => {
+  const sender = new Partitions(2, KEYED_SERVICES).at(1);
+  const from = sendKeyed(sender, "sync/other");
+  emitKeyed(sender, "stop", "a", { from });
+  const { links } = linksOf(sender);
+  links.barrier.emitted(from);
+  const outbox = links.openOutgoing(0, { send: ({ flush }) => assert.equal(flush, undefined), close() {} });
+  const isHeld = () => links.barrier.holds(from, () => {});
+  outbox.receive({ received: 0, sentAt: 0 });
+  assert.equal(isHeld(), true);
+  outbox.receive({ received: 1, sentAt: sentAtOf(sender.tables.partitions.message(0, 1)) });
+  assert.equal(isHeld(), false);
+});

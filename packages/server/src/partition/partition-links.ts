@@ -5,21 +5,25 @@
  * A message is sent once its record is durable, and is acknowledged once the receiver's record is durable. Each connection
  * starts with the receiver's progress, and the sender resumes after it. The state machine ignores duplicates, so a former
  * leader on either side is harmless.
+ *
+ * A *flush* waits until the messages that are now in an outbox have been applied. Its request is repeated on each new connection.
  */
 
 import {
   COORDINATOR,
   decodePartitionMessage,
   sentAtOf,
-  type CountRunningRecord,
   type Outcome,
   type ReceivedMessage,
-  type ReceiveRecord,
+  type RecordBody,
   type SendMessagesEffect,
   type Tables,
 } from "@holdfast/engine";
 
 import type { Clock } from "../base/clock.ts";
+import { EventBarrier } from "./event-barrier.ts";
+import { EventTimeouts } from "./event-timeouts.ts";
+import { FlushQueue } from "./flush-queue.ts";
 import { RunningCounts } from "./running-counts.ts";
 
 /** The limits of one batch, and therefore of one record. A batch has at least one message, whatever its size. */
@@ -36,18 +40,35 @@ const DEFERRABLE_MS = 5;
 const REMOVE_MS = 1_000;
 /** The maximum number of messages that one record removes. */
 const REMOVED_MAX = 1_000;
-/** The interval at which a batch checks whether its configuration has arrived, in ms. */
-const CONFIGURATION_POLL_MS = 5;
+/** The interval at which a batch or a flush checks whether the records that it needs have been applied, in ms. */
+const POLL_MS = 5;
+
+export type FlushRequest = {
+  readonly id: number;
+  /** The receiver responds when it has durably applied the messages up to this number. */
+  readonly last: number;
+  /** The coordinator first also flushes its own outboxes for these partitions. */
+  readonly onward: readonly number[];
+};
 
 export type MessageBatch = {
   readonly first: number;
   /** The receiver applies the batch only when it has this many configuration changes. */
   readonly configVersion: number;
+  /** It also waits for the event at this position, so no consequence of an event arrives first. Absent before format 9. */
+  readonly eventPosition?: number;
   readonly messages: readonly Uint8Array[];
+  /** A batch with a request has no messages. */
+  readonly flush?: FlushRequest;
 };
 
 /** The number of the last message that the receiver has durably applied, and the time at which it was sent. */
-export type Progress = { readonly received: number; readonly sentAt: number };
+export type Progress = {
+  readonly received: number;
+  readonly sentAt: number;
+  /** The ID of the flush that has ended, or 0. Absent before format 9. Such a receiver gets no flush requests. */
+  readonly flushed?: number;
+};
 
 /** The transport's end of a connection. After `close`, the transport must report the connection as closed. */
 export type Channel<Sent> = { send(value: Sent): void; close(): void };
@@ -58,7 +79,7 @@ export type LinkDeps = {
   readonly tables: Tables;
   readonly clock: Clock;
   /** Throws if the partition currently accepts no records. */
-  readonly submit: (record: ReceiveRecord | CountRunningRecord, done: (outcome: Outcome) => void) => void;
+  readonly submit: (record: RecordBody, done: (outcome: Outcome) => void) => void;
   /** Also confirms that this process is still the leader. */
   readonly whenDurable: (tell: () => void, refuse: () => void) => void;
   /** Prepares a message for its record. */
@@ -66,6 +87,8 @@ export type LinkDeps = {
 };
 
 export class PartitionLinks {
+  readonly barrier: EventBarrier;
+  readonly timeouts: EventTimeouts;
   readonly #deps: LinkDeps;
   readonly #outboxes = new Map<number, Outbox>();
   readonly #counts: RunningCounts;
@@ -79,12 +102,47 @@ export class PartitionLinks {
     this.#deps = deps;
     this.#counts = new RunningCounts(deps);
     for (const to of deps.tables.partitions.others) this.#outboxes.set(to, new Outbox(deps, to));
+    const { placement, others } = deps.tables.partitions;
+    const own = placement?.partition ?? COORDINATOR;
+    const flushesTo = (partitions: readonly number[]): FlushQueue =>
+      new FlushQueue((done) =>
+        this.#flushEvents(
+          partitions.filter((to) => to !== COORDINATOR),
+          done,
+        ),
+      );
+    this.barrier = new EventBarrier(deps.tables, flushesTo([own, ...others]));
+    this.timeouts = new EventTimeouts(deps, flushesTo([own]));
+  }
+
+  /** Waits until `partitions` have applied the events that this partition has sent or the coordinator has accepted. */
+  #flushEvents(partitions: readonly number[], done: () => void): void {
+    if (partitions.length === 0) return done();
+    const { tables, clock, whenDurable } = this.#deps;
+    if (!tables.partitions.isCoordinator) return this.#outbox(COORDINATOR).requestFlush(partitions, done);
+    const { tail } = tables.events.log;
+    let remaining = partitions.length + 1;
+    const countDown = (): void => {
+      if (--remaining === 0) done();
+    };
+    const retry = (step: () => void): void => {
+      if (!this.#isClosed) clock.after(POLL_MS, step);
+    };
+    // A former leader lacks the newest events.
+    const confirmLeader = (): void => whenDurable(countDown, () => retry(confirmLeader));
+    const flush = (): void => {
+      // Subscribers start in slices, so their messages may not be in the outboxes yet.
+      if (tables.events.log.head < tail) return retry(flush);
+      for (const to of partitions) this.#outbox(to).requestFlush([], countDown);
+    };
+    confirmLeader();
+    flush();
   }
 
   /** Performs the effects of a durable batch. */
   send(effects: readonly SendMessagesEffect[]): void {
     for (const effect of effects) this.#outbox(effect.to).add(effect);
-    if (effects.length > 0) for (const outbox of this.#outboxes.values()) outbox.flushWhenDue();
+    if (effects.length > 0) for (const outbox of this.#outboxes.values()) outbox.sendWhenDue();
     this.#counts.check();
   }
 
@@ -109,7 +167,8 @@ export class PartitionLinks {
         done(outcome);
         this.#counts.check();
       });
-    return new Inbox({ ...this.#deps, submit }, from, channel, () =>
+    const flushEvents: InboxDeps["flushEvents"] = (partitions, done) => this.#flushEvents(partitions, done);
+    return new Inbox({ ...this.#deps, submit, flushEvents }, from, channel, () =>
       this.isPostponing ? undefined : outbox.removable,
     );
   }
@@ -138,6 +197,7 @@ export class PartitionLinks {
   close(): void {
     this.#isClosed = true;
     this.#counts.close();
+    this.timeouts.close();
     this.#stopRemoving?.();
   }
 
@@ -200,6 +260,9 @@ class Outbox {
   #inFlightBytes = 0;
   #hasDiverged = false;
   readonly #waiting = new Set<{ readonly last: number; readonly tell: () => void }>();
+  readonly #flushes = new Map<FlushRequest, () => void>();
+  #lastFlushId = 0;
+  #supportsFlushes = true;
 
   constructor(deps: LinkDeps, to: number) {
     this.#deps = deps;
@@ -239,13 +302,39 @@ class Outbox {
       this.#deps.whenDurable(diverge, () => channel.close());
       return;
     }
+    const isFirstReport = this.#next === 0;
+    this.#supportsFlushes = progress.flushed !== undefined;
     this.#hasDiverged = false;
     this.#acknowledged = progress.received;
     this.#next = Math.max(this.#next, progress.received + 1);
     this.#inFlight = this.#inFlight.filter(({ last }) => last > progress.received);
     this.#inFlightBytes = this.#inFlight.reduce((sum, { bytes }) => sum + bytes, 0);
     for (const waiter of this.#waiting) if (waiter.last <= progress.received) waiter.tell();
-    this.#flush();
+    this.#sendBatch();
+    if (isFirstReport) for (const request of this.#flushes.keys()) this.#sendRequest(request);
+    for (const [request, done] of this.#flushes) {
+      if (request.id !== progress.flushed && !this.#isSatisfied(request)) continue;
+      this.#flushes.delete(request);
+      done();
+    }
+  }
+
+  requestFlush(onward: readonly number[], done: () => void): void {
+    const last = this.#deps.tables.partitions.link(this.#to).tail - 1;
+    const request = { id: ++this.#lastFlushId, last, onward };
+    if (this.#isSatisfied(request)) return done();
+    this.#flushes.set(request, done);
+    this.#sendRequest(request);
+  }
+
+  /** During a rolling upgrade, the acknowledgement of an older coordinator has to suffice. */
+  #isSatisfied({ last, onward }: FlushRequest): boolean {
+    return last <= this.#acknowledged && (onward.length === 0 || !this.#supportsFlushes);
+  }
+
+  #sendRequest(flush: FlushRequest): void {
+    if (this.#next > 0 && this.#supportsFlushes)
+      this.#channel?.send({ first: this.#next, configVersion: 0, messages: [], flush });
   }
 
   /** Returns false if one of the two partitions was restored without the other. */
@@ -264,21 +353,21 @@ class Outbox {
   }
 
   /** Sends now, unless all unsent messages are deferrable. */
-  flushWhenDue(): void {
-    if (this.#next < this.#urgentTail) this.#flush();
+  sendWhenDue(): void {
+    if (this.#next < this.#urgentTail) this.#sendBatch();
     else if (this.#next < this.#durableTail)
-      this.#stopDeferring ??= this.#deps.clock.after(DEFERRABLE_MS, () => this.#flush());
+      this.#stopDeferring ??= this.#deps.clock.after(DEFERRABLE_MS, () => this.#sendBatch());
   }
 
   /** Sends one batch. The others follow in later ticks. */
-  #flush(): void {
+  #sendBatch(): void {
     this.#stopDeferring?.();
     this.#stopDeferring = undefined;
     const channel = this.#channel;
     const first = this.#next;
     if (channel === undefined || first === 0 || first >= this.#durableTail) return;
     if (first - this.#acknowledged > WINDOW_MESSAGES || this.#inFlightBytes >= WINDOW_BYTES) return;
-    const { partitions } = this.#deps.tables;
+    const { partitions, events } = this.#deps.tables;
     const messages: Uint8Array[] = [];
     let bytes = 0;
     for (
@@ -292,8 +381,13 @@ class Outbox {
     }
     this.#inFlight.push({ last: this.#next - 1, bytes });
     this.#inFlightBytes += bytes;
-    channel.send({ first, configVersion: partitions.configVersion, messages });
-    if (this.#next < this.#durableTail) this.#deps.clock.soon(() => this.#flush());
+    channel.send({
+      first,
+      configVersion: partitions.configVersion,
+      eventPosition: events.log.position,
+      messages,
+    });
+    if (this.#next < this.#durableTail) this.#deps.clock.soon(() => this.#sendBatch());
   }
 
   /** The returned function ends the wait. `tell` can be called several times until then. */
@@ -313,36 +407,61 @@ class Outbox {
   }
 }
 
+type InboxDeps = LinkDeps & {
+  readonly flushEvents: (partitions: readonly number[], done: () => void) => void;
+};
+
 /** The receiving side of one connection. */
 class Inbox implements Endpoint<MessageBatch> {
-  readonly #deps: LinkDeps;
+  readonly #deps: InboxDeps;
   readonly #from: number;
   readonly #channel: Channel<Progress>;
   /** Returns undefined while `receive` records are postponed. */
   readonly #removable: () => number | undefined;
-  /** The batches that are waiting for their configuration. The sender's window bounds them. */
+  /** The batches that are waiting for their configuration or events. The sender's window bounds them. */
   readonly #batches: MessageBatch[] = [];
   /** The batches whose records have no outcome yet. */
   #submitted: MessageBatch[] = [];
-  #progress: Progress = { received: 0, sentAt: 0 };
+  /** The requests whose messages are not durable yet. */
+  readonly #flushes = new Set<FlushRequest>();
+  #progress: Progress;
   #unacknowledged = { messages: 0, bytes: 0 };
   #stopAcknowledging: (() => void) | undefined;
   #isClosed = false;
 
-  constructor(deps: LinkDeps, from: number, channel: Channel<Progress>, removable: () => number | undefined) {
+  constructor(
+    deps: InboxDeps,
+    from: number,
+    channel: Channel<Progress>,
+    removable: () => number | undefined,
+  ) {
     this.#deps = deps;
     this.#from = from;
     this.#channel = channel;
     this.#removable = removable;
     const { received, receivedSentAt: sentAt } = deps.tables.partitions.link(from);
+    this.#progress = { received, sentAt };
     deps.whenDurable(
-      () => channel.send({ received, sentAt }),
+      () => channel.send({ received, sentAt, flushed: 0 }),
       () => channel.close(),
     );
   }
 
   receive(batch: MessageBatch): void {
-    if (this.#batches.push(batch) === 1) this.#submitBatches();
+    if (batch.flush !== undefined) {
+      this.#flushes.add(batch.flush);
+      this.#serveFlushes();
+    } else if (this.#batches.push(batch) === 1) this.#submitBatches();
+  }
+
+  #serveFlushes(): void {
+    for (const request of this.#flushes) {
+      if (request.last > this.#progress.received) return;
+      this.#flushes.delete(request);
+      this.#deps.flushEvents(request.onward, () => {
+        if (!this.#isClosed) this.#report(request.id);
+      });
+    }
   }
 
   closed(): void {
@@ -353,11 +472,14 @@ class Inbox implements Endpoint<MessageBatch> {
   #submitBatches(): void {
     const { tables, clock } = this.#deps;
     for (let batch = this.#batches[0]; batch !== undefined && !this.#isClosed; batch = this.#batches[0]) {
-      // The coordinator's own messages contain the changes, in order.
-      const isEarly = this.#from !== COORDINATOR && batch.configVersion > tables.partitions.configVersion;
+      // The coordinator's own messages contain the changes and the events, in order.
+      const isEarly =
+        this.#from !== COORDINATOR &&
+        (batch.configVersion > tables.partitions.configVersion ||
+          (batch.eventPosition ?? 0) > tables.events.log.position);
       const acknowledged = this.#removable();
       if (isEarly || acknowledged === undefined) {
-        clock.after(CONFIGURATION_POLL_MS, () => this.#submitBatches());
+        clock.after(POLL_MS, () => this.#submitBatches());
         return;
       }
       this.#batches.shift();
@@ -404,13 +526,14 @@ class Inbox implements Endpoint<MessageBatch> {
     for (const { length } of messages) pending.bytes += length;
     if (4 * pending.messages >= WINDOW_MESSAGES || 4 * pending.bytes >= WINDOW_BYTES) this.#report();
     else this.#stopAcknowledging ??= this.#deps.clock.after(ACKNOWLEDGE_MS, () => this.#report());
+    this.#serveFlushes();
   }
 
-  #report(): void {
+  #report(flushed = 0): void {
     this.#stopAcknowledging?.();
     this.#stopAcknowledging = undefined;
     this.#unacknowledged = { messages: 0, bytes: 0 };
-    this.#channel.send(this.#progress);
+    this.#channel.send({ ...this.#progress, flushed });
   }
 
   #close(): void {

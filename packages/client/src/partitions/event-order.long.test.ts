@@ -1,0 +1,84 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { event, handler, object, workflow } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
+
+import { connectPartitions } from "../testing/partitions.ts";
+
+const paid = event<string>("paid", { key: (key) => key });
+const returned = new Set<string>();
+const ledger = object("ledger", {
+  book: handler({ on: paid }, async (ctx) => ctx.state.set("isBooked", true)),
+  isBooked: async (ctx) => (await ctx.state.get("isBooked")) === true,
+  remind: handler({ cancelOn: paid }, async (ctx) => await ctx.sleep("20ms").then(() => "reminded")),
+});
+const waiter = workflow(
+  "waiter",
+  async (ctx, timeout: number) => (await ctx.waitFor(paid, ctx.key, { timeout })).ok,
+);
+const shop = object("shop", {
+  pay: async (ctx, key: string) => {
+    ctx.emit(paid, key);
+    return await Promise.all([
+      ctx.call(ledger.isBooked, key),
+      ctx.call(ledger.remind, key),
+      ctx.call(waiter, key, 20),
+    ]);
+  },
+  announce: async (ctx, key: string) => {
+    ctx.emit(paid, key);
+    await ctx.run("print", () => 1);
+    returned.add(key);
+  },
+  nap: async (ctx, ms: number) => await ctx.sleep(ms),
+});
+const services = [ledger, waiter, shop];
+
+it("applies a handler's event before its calls, for each pair of partitions", async (t) => {
+  const { clients, keyIn } = await connectPartitions(t, services);
+  for (const from of [0, 1, 2])
+    for (const to of [0, 1, 2])
+      assert.deepEqual(await clients[0].call(shop.pay, keyIn(from), keyIn(to, `from${from}-`)), [
+        true,
+        "reminded",
+        false,
+      ]);
+});
+
+for (const from of [0, 1])
+  it(`holds a result in partition ${from} until all partitions have the event, also after a restart`, async (t) => {
+    const { clients, servers, keyIn, stop, start } = await connectPartitions(t, services);
+    const key = keyIn(2);
+    servers[2].engine.links.isPostponing = true;
+    const { invocationId } = await clients[from].send(shop.announce, keyIn(from), key);
+    const assertHeld = async () => {
+      await until(() => returned.delete(key));
+      await clients[from].call(shop.nap, keyIn(from, "other"), 20);
+      assert.equal(servers[from].engine.tables.invocations.get(invocationId).status, "running");
+    };
+    await assertHeld();
+    await stop(from);
+    await start(from);
+    await assertHeld();
+    // The request for the flush is lost with this connection.
+    await stop(2);
+    await start(2);
+    await clients[from].invocation(invocationId).attach();
+    assert.equal(await clients[2].call(ledger.isBooked, key), true);
+  });
+
+it("does not time out a wait whose event has been accepted and is in transit", async (t) => {
+  const { clients, servers, keyIn } = await connectPartitions(t, [
+    waiter,
+    object("shop", { nap: async (ctx, ms: number) => await ctx.sleep(ms) }),
+  ]);
+  const key = keyIn(1);
+  servers[1].engine.links.isPostponing = true;
+  await clients[0].emit(paid, key);
+  const { invocationId } = await clients[1].send(waiter, key, 10);
+  await until(() => servers[1].engine.tables.invocations.get(invocationId).commandCount > 2);
+  await clients[1].call(shop.nap, key, 50);
+  servers[1].engine.links.isPostponing = false;
+  assert.equal(await clients[1].invocation(invocationId).attach(), true);
+});
