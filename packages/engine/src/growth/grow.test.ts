@@ -48,7 +48,13 @@ function oldPartition(numbers: readonly number[], theme: number, sliceSize: numb
   const [middle, end] = [0.3, 0.7].map((share) => Math.ceil(records.length * share));
   const rows = new MemoryRows();
   rows.commit(allWrites(load({ rows, records: records.slice(0, middle) }).tables));
-  return { rows, records: records.slice(middle, end) };
+  const source = { rows, records: records.slice(middle, end) };
+  // Growth rejects the rules that group calls. The calls that they have grouped remain.
+  const changes = [...load(source).tables.limitRules.values()]
+    .filter(({ pattern, queueing }) => pattern.startsWith("handler:") && queueing !== undefined)
+    .map(({ pattern }) => ({ pattern, rule: undefined, expectedVersion: -1 }));
+  if (changes.length > 0) source.records.push({ at: 0, body: { kind: "change-limit-rules", changes } });
+  return source;
 }
 
 function assertKept(before: Tables, { layout, sources }: Grown): void {
@@ -181,6 +187,27 @@ for (const [name, limit] of [
     grown = finish(grow(finish(grow(grown, 2), 0), 4), 0, ["*"]);
     const rows = grown.sources.flatMap((source) => [...load(source).tables.invocations.all()]);
     assert.equal(rows.filter(([, { status }]) => status === "running").length, 2);
+  });
+
+for (const [pattern, queueing, disabled, rejected] of [
+  ["handler:mail/send", { debounceMs: 5 }, false, /applies to mail\/send\./],
+  ["handler:mail/*", { singleton: "replace" }, false, /applies to mail\/send, mail\/sort\./],
+  ["handler:mail/send", { debounceMs: 5 }, true],
+  ["handler:mail/send", { priority: 1 }, false],
+  ["handler:cart/add", { debounceMs: 5 }, false],
+  ["*", { debounceMs: 5 }, false],
+] as const)
+  test(`growth ${rejected ? "rejects" : "accepts"} the rule ${pattern} ${JSON.stringify({ ...queueing, disabled })}`, () => {
+    const records: LogRecord[] = [];
+    const world = new World({
+      services: [service("mail", ["send", "sort"]), object("cart", ["add"])],
+      watcher: { applied: (record) => records.push(record) },
+    });
+    const rule = { concurrency: undefined, queueing, description: "", disabled };
+    world.must({ kind: "change-limit-rules", changes: [{ pattern, rule, expectedVersion: -1 }] });
+    const run = () => grow({ layout: evenLayout(1), sources: [{ rows: new MemoryRows(), records }] }, 2);
+    if (rejected) assert.throws(run, rejected);
+    else assert.equal(run().layout.count, 2);
   });
 
 test("the deadlines of handlers and calls pass after growth", () => {

@@ -14,6 +14,7 @@ import { startAttempt } from "../rules/next-attempt.ts";
 import type { CheckpointWrite } from "../tables/packed-writes.ts";
 import type { RowSource } from "../tables/table.ts";
 import { Tables } from "../tables/tables.ts";
+import { requireNoGroupRules } from "./group-rules.ts";
 import { GrowthError } from "./growth-error.ts";
 import { change, settle } from "./settle.ts";
 import { allWrites, SettledRows } from "./settled-rows.ts";
@@ -44,6 +45,8 @@ export function* dividePartitions(
   targets: readonly RowSource[],
 ): Generator<Commits, Layout, void> {
   requireGrowth(old.count, targets.length);
+  // Data that already has partitions rejects the same calls before and after the growth.
+  if (old.count === 1) for (const { tables } of sources) requireNoGroupRules(tables);
   settle(
     sources.map(({ tables }) => tables),
     old,
