@@ -8,6 +8,7 @@ import { isConfigurationRecord, type LogRecord, type RecordBody } from "./record
 import { applyAction } from "./records/actions.ts";
 import { loseAttempt } from "./records/attempt-lost.ts";
 import { applyAttemptMessages } from "./records/attempt-messages/attempt-messages.ts";
+import { breakDeadlock } from "./records/break-deadlock.ts";
 import { changeSchedule } from "./records/change-schedule.ts";
 import { completePromiseFromOutside } from "./records/complete-promise.ts";
 import { changeConfiguration } from "./records/configuration.ts";
@@ -127,6 +128,8 @@ function applyBody(fold: Fold, body: RecordBody): Outcome {
       return forgetEvents(fold, body);
     case "redeliver-event":
       return redeliverEvent(fold, body);
+    case "break-deadlock":
+      return breakDeadlock(fold, body);
     case "keep-documents":
       return OK;
     default:

@@ -4,6 +4,7 @@
  */
 import type {
   EndpointManifest,
+  Failure,
   InvocationAction,
   KnownOutcome,
   Message,
@@ -25,6 +26,7 @@ import type {
   Target,
 } from "./rows.ts";
 import type { ScheduleChange, ScheduleTick } from "./schedule-rows.ts";
+import type { NewWait } from "./task-rows.ts";
 
 /**
  * A session message as stored in a record. `message` caches the decoded `body`, and is set by the first code that decodes
@@ -447,6 +449,15 @@ export type DeleteEventsRecord = {
   readonly batched: readonly EventPointer[];
 };
 
+export type BreakDeadlockRecord = {
+  readonly kind: "break-deadlock";
+  readonly wait: NewWait;
+  /** The invocation that follows the wait's target in the cycle. */
+  readonly next: string;
+  /** Absent for a cancelled call, which is released instead. */
+  readonly failure?: Failure;
+};
+
 /** Removes the markers of expired events in this partition, unless a later event has replaced them. */
 export type ForgetEventsRecord = { readonly kind: "forget-events"; readonly events: readonly EventPointer[] };
 
@@ -504,6 +515,7 @@ type OtherRecord =
   | EmitEventRecord
   | DeleteEventsRecord
   | ForgetEventsRecord
+  | BreakDeadlockRecord
   | RedeliverEventRecord
   | KeepDocumentsRecord;
 

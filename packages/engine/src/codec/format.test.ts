@@ -467,6 +467,15 @@ const SAMPLES: readonly Sample[] = [
     { kind: "delete-events", events: [["topics/ paid k", 7]], batched: [["batches/ a b ", 7]] },
     0,
   ),
+  recordSample(
+    {
+      kind: "break-deadlock",
+      wait: { kind: "call", caller: "a", completionId: 2, target: "b", isCreated: true },
+      next: "c",
+      failure: { code: 409, message: "Deadlock" },
+    },
+    0,
+  ),
   recordSample({ kind: "forget-events", events: [["topics/ paid k", 7]] }, 0),
   recordSample(
     {

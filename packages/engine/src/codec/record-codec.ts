@@ -82,6 +82,7 @@ const OTHER_CODES = {
   "set-placement": 30,
   "count-running": 31,
   "trim-streams": 37,
+  "break-deadlock": 38,
 } as const satisfies Readonly<Record<Exclude<RecordBody, ActionRecord>["kind"], number>>;
 
 export const KIND_CODES = {
@@ -314,6 +315,7 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
     case "delete-events":
     case "redeliver-event":
     case "forget-events":
+    case "break-deadlock":
     case "trim-streams":
     case "count-running":
       return writer.string(JSON.stringify(body));
@@ -551,6 +553,7 @@ function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): R
     case "delete-events":
     case "redeliver-event":
     case "forget-events":
+    case "break-deadlock":
       return reader.json() as RecordBody;
     case "receive":
       return readReceive(reader);

@@ -85,7 +85,7 @@ export function serveLookup(fold: Fold, from: number, message: LookupMessage): v
   sendMessage(fold, from, { kind: "reply", requester, id, result });
 }
 
-function addRemoteWaiter({ tables }: Fold, row: Readonly<Invocation>, requester: Requester): void {
+function addRemoteWaiter({ tables, watcher }: Fold, row: Readonly<Invocation>, requester: Requester): void {
   const { id, kind, resultId: completionId = requester.completionId } = requester;
   // A deferred result for this operation belongs to a previous invocation with the same ID, and must not follow the reply.
   for (const pending of tables.tasks
@@ -93,4 +93,5 @@ function addRemoteWaiter({ tables }: Fold, row: Readonly<Invocation>, requester:
     .filter(({ task }) => isDelivery(task) && task.number === completionId))
     tables.tasks.withdraw(pending);
   addWaiter(tables, row.id, { id, completionId, kind: kind === "attach" ? kind : "call" });
+  watcher?.awaited?.(row);
 }

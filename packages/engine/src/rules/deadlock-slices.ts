@@ -2,7 +2,8 @@
  * Finishes the deadlock searches that did not fit in the record of their call. The call waits normally in the meantime. A
  * cycle persists until it is broken, so a later search still finds it. Searches run one at a time to bound their memory.
  */
-import { must } from "../assert.ts";
+import type { Failure } from "@holdfast/protocol";
+
 import type { Tables } from "../tables/tables.ts";
 import type { DeadlockSearchRow, NewWait } from "../task-rows.ts";
 import { completeInvocation } from "./completion.ts";
@@ -36,15 +37,20 @@ function continueSearch(fold: Fold, row: DeadlockSearchRow): boolean {
     delete row.search;
     return false;
   }
-  const { kind, caller, completionId } = row;
-  const result = { kind: "failure", failure: deadlockFailure(tables, chain, kind) } as const;
-  const target = tables.invocations.edit(must(chain[0], "target"));
-  if (row.isCreated && target.status === "queued") completeInvocation(fold, target, result);
+  failWait(fold, row, deadlockFailure(tables.invocations, chain, row.kind));
+  return true;
+}
+
+/** Fails a wait whose target belongs to this partition. A queued target that the call has created fails too. */
+export function failWait(fold: Fold, wait: NewWait, failure: Failure): void {
+  const { kind, caller, completionId } = wait;
+  const result = { kind: "failure", failure } as const;
+  const target = fold.tables.invocations.edit(wait.target);
+  if (wait.isCreated && target.status === "queued") completeInvocation(fold, target, result);
   else {
     removeWaiter(target.waiters, caller, completionId);
     deliverResult(fold, { kind, subject: caller, source: target.id, number: completionId }, result);
   }
-  return true;
 }
 
 function isWaiting({ invocations, tasks }: Tables, { caller, completionId, kind, target }: NewWait): boolean {

@@ -32,21 +32,25 @@ export function findDeadlock(
   wait: Omit<NewWait, "caller" | "target">,
 ): Failure | undefined {
   const { tables } = fold;
+  fold.watcher?.awaited?.(target);
   const question = { from: target, to: caller.id, mustPassOurs: !usesHoldfastSdk(caller) };
   let chain = findChain(fold, question);
   while (typeof chain !== "string" && releaseFirstCancelled(fold, chain))
     chain = spend(fold) ? findChain(fold, question) : "unfinished";
   if (chain === "none") return undefined;
-  if (chain !== "unfinished") return deadlockFailure(tables, chain, wait.kind);
+  if (chain !== "unfinished") return deadlockFailure(tables.invocations, chain, wait.kind);
   if (!tables.deadlocks.hasSearches) continueLater(fold, "deadlock", "");
   tables.deadlocks.enqueue({ ...wait, caller: caller.id, target: target.id });
   return undefined;
 }
 
+type Member = Pick<Invocation, "id" | "target" | "status">;
+type Members = { get(id: string): Member | undefined };
+
 /** `chain` leads from the target to the caller. */
-export function deadlockFailure(tables: Tables, chain: readonly string[], kind: NewWait["kind"]): Failure {
-  const target = must(tables.invocations.get(chain[0] ?? ""), "deadlock target");
-  const message = `Deadlock: ${describeChain(tables, chain, target, kind === "call" ? "calls" : "attaches to")}`;
+export function deadlockFailure(members: Members, chain: readonly string[], kind: NewWait["kind"]): Failure {
+  const target = must(members.get(chain[0] ?? ""), "deadlock target");
+  const message = `Deadlock: ${describeChain(members, chain, target, kind === "call" ? "calls" : "attaches to")}`;
   return { code: 409, message, metadata: [["holdfast.code", "deadlock"]] };
 }
 
@@ -94,13 +98,8 @@ export function occupiesAwaitedSlot(
   return false;
 }
 
-function describeChain(
-  tables: Tables,
-  chain: readonly string[],
-  target: Readonly<Invocation>,
-  verb: string,
-): string {
-  const nameOf = (id: string): string => describe(must(tables.invocations.get(id), "deadlock chain"));
+function describeChain(members: Members, chain: readonly string[], target: Member, verb: string): string {
+  const nameOf = (id: string): string => describe(must(members.get(id), "deadlock chain"));
   const [first = "", second = ""] = chain.slice(0, 2).map(nameOf);
   if (chain.length === 1) return `${first} ${verb} itself`;
   const isLock = needsLock(target);
@@ -112,7 +111,7 @@ function describeChain(
   return `${wanted} ${isLock ? "is held by" : "waits for"} ${links}, which now ${verb} ${wanted}. Use ctx.send for one of these calls`;
 }
 
-function describe(row: Readonly<Invocation>): string {
+function describe(row: Member): string {
   const { service, key, handler } = row.target;
   return `${service}${key === "" ? "" : `/${key}`}/${handler} (${row.id})`;
 }

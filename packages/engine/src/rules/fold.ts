@@ -21,6 +21,8 @@ export interface FoldWatcher {
   removed(row: Readonly<Invocation>): void;
   /** Called when the coordinator accepts an event. */
   eventAccepted?(event: NewEvent): void;
+  /** Called when a new wait for `target` may have closed a cycle through other partitions. */
+  awaited?(target: Readonly<Invocation>): void;
 }
 
 export type Fold = {

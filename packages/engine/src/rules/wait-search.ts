@@ -177,6 +177,6 @@ function blockedBy(tables: Tables, row: Readonly<Invocation>, allowance: Allowan
  * Returns true if the invocation needs its object's lock. This includes a scheduled invocation. If the lock holder is
  * waiting for a scheduled invocation, the lock will still be held when that invocation becomes due.
  */
-export function needsLock({ status, target }: Readonly<Invocation>): boolean {
+export function needsLock({ status, target }: Pick<Invocation, "status" | "target">): boolean {
   return target.kind === "exclusive" && (status === "queued" || status === "scheduled");
 }

@@ -6,7 +6,7 @@
 import { isSeventhEdition } from "../limits.ts";
 import type { Invocation, Waiter } from "../rows.ts";
 import { objectKeyOf, type Tables } from "../tables/tables.ts";
-import type { Task } from "../task-rows.ts";
+import type { NewWait, Task } from "../task-rows.ts";
 import { setExtras } from "./fold.ts";
 import { isDelivery } from "./tasks.ts";
 
@@ -89,6 +89,16 @@ export function currentWaiters({ tasks }: Tables, { id, waiters }: Readonly<Invo
     if (count > 0) leaving.set(name, count - 1);
     return count === 0;
   });
+}
+
+/** Returns true if the target of a wait belongs to this partition, and has yet to send its result to the caller. */
+export function hasWaiter(
+  tables: Tables,
+  wait: Pick<NewWait, "caller" | "completionId" | "target">,
+): boolean {
+  const target = tables.invocations.get(wait.target);
+  const waiters = target === undefined ? [] : currentWaiters(tables, target);
+  return waiters.some(({ id, completionId }) => id === wait.caller && completionId === wait.completionId);
 }
 
 /** Returns up to `limit` in-flight invocations that `row` has called, and optionally those that it has attached to. */

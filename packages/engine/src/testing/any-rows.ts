@@ -29,6 +29,7 @@ import type {
   TimerRow,
   Waiter,
 } from "../rows.ts";
+import { anyWait } from "./any-wait.ts";
 
 /** Makes fast-check generate objects with the normal prototype, like decoded rows. */
 const PLAIN = { noNullPrototype: true } as const;
@@ -365,6 +366,7 @@ export const anyBody: fc.Arbitrary<RecordBody> = fc.oneof(
   body("restart-slice", { restarts: plannedRestarts }),
   body("restart-slice", { restarts: plannedRestarts, part: restartPart }),
   body("delete-events", { events: eventPointers, batched: eventPointers }),
+  body("break-deadlock", { wait: anyWait, next: anyText }),
   body("forget-events", { events: eventPointers }),
   body("redeliver-event", { event: fc.tuple(anyText, fc.nat()), recipient, again: fc.boolean() }),
   body("emit-event", { event: newEvent, recipients: fc.array(recipient, { maxLength: 3 }) }),

@@ -129,6 +129,16 @@ export async function runJob<Input, Output>(
   return (await streamFrom(...parameters).next()).value as Output;
 }
 
+/** Like `runJob`, but the output is undefined if the partition is unavailable. */
+export function tryJob<Input, Output>(
+  ...parameters: Parameters<typeof streamFrom<Input, Output>>
+): Promise<Output | undefined> {
+  return runJob(...parameters).catch((error: unknown) => {
+    if (error instanceof HoldfastError && error.status >= 500) return undefined;
+    throw error;
+  });
+}
+
 export function partitionNumbers({ tables }: Pick<JobEngine, "tables">): number[] {
   return Array.from({ length: tables.partitions.placement?.count ?? 1 }, (_, partition) => partition);
 }
@@ -142,10 +152,7 @@ export function tryEverywhere<Input, Output>(
 ): Promise<Array<Output | undefined>> {
   return Promise.all(
     partitionNumbers(engine).map((partition) =>
-      runJob(engine, partition, job, inputFor(partition), isStopped).catch((error: unknown) => {
-        if (error instanceof HoldfastError && error.status >= 500) return undefined;
-        throw error;
-      }),
+      tryJob(engine, partition, job, inputFor(partition), isStopped),
     ),
   );
 }

@@ -2,6 +2,7 @@
 
 import { HoldfastError } from "@holdfast/protocol";
 
+import { collectWaits } from "../deadlocks/wait-graph.ts";
 import type { Engine } from "../engine/engine.ts";
 import { partitionNumbers, runJob, tryEverywhere } from "../engine/partition-jobs.ts";
 import { combineFindings, withLowerBounds, withoutPassedOn, withRemoteCauses } from "./combine-findings.ts";
@@ -9,7 +10,7 @@ import type { FindingSource, TakeFindings } from "./detectors.ts";
 import type { Ledger } from "./ledger.ts";
 import { ACKNOWLEDGE, FINDINGS, type CheckRequest, type PartitionReport } from "./partition-findings.ts";
 import { problemIdentity, unavailableFinding } from "./surroundings.ts";
-import { collectWaits, deadlockFinding, findCycles } from "./waits.ts";
+import { deadlockFinding, findCycles, WAITS } from "./waits.ts";
 
 export class MergedFindings implements FindingSource {
   readonly #engine: Engine;
@@ -35,7 +36,7 @@ export class MergedFindings implements FindingSource {
       ...reports.flatMap((report) => report?.waiting ?? []),
     ];
     const unavailable = reports.flatMap((report, partition) => (report === undefined ? [partition] : []));
-    const waits = await collectWaits(engine, unavailable.length > 0 ? [] : seeds);
+    const waits = await collectWaits(engine, WAITS, unavailable.length > 0 ? [] : seeds);
     const deadlocks = (await findCycles(engine, waits)).map(deadlockFinding);
     // The outboxes for an unavailable partition are stuck for that same reason.
     const implied = unavailable.map((partition) =>

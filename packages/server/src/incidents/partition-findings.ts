@@ -6,13 +6,14 @@
 import { HoldfastError } from "@holdfast/protocol";
 
 import { AlertStore } from "../alerts/alert-store.ts";
+import { ownWaits, WaitSample } from "../deadlocks/wait-graph.ts";
 import type { Engine } from "../engine/engine.ts";
 import { serveJob, type Job } from "../engine/partition-jobs.ts";
 import { Detectors, type DetectorSources } from "./detectors.ts";
 import { mergeFindings, type Finding, type Known } from "./finding.ts";
 import { Ledger } from "./ledger.ts";
 import { Survey, type FailingSample, type Sharing } from "./survey.ts";
-import { ownWaits, WAITS, WaitSample } from "./waits.ts";
+import { waitOf, WAITS } from "./waits.ts";
 
 export type CheckRequest = {
   /** The time of each acknowledgement, by identity. */
@@ -48,7 +49,7 @@ export class PartitionFindings {
     const { signal } = this.#closing;
     serveJob(engine, signal, FINDINGS, (request) => this.#enqueue(() => this.#check(request)));
     serveJob(engine, signal, ACKNOWLEDGE, (request) => this.#enqueue(() => this.#acknowledge(request)));
-    serveJob(engine, signal, WAITS, ({ ids, limit }) => ownWaits(engine, ids, limit));
+    serveJob(engine, signal, WAITS, (request) => ownWaits(engine, request, waitOf));
   }
 
   [Symbol.dispose](): void {

@@ -1,27 +1,22 @@
 /**
- * Follows calls, attaches and locks across partitions, where the state machine's own deadlock search stops.
- *
- * A check starts from a bounded sample of waiting invocations, and reads a bounded number of rows in each partition. The
+ * Reports the cycles across partitions that the server does not break, and finds the remote causes of blocked queues. The
  * partitions are read at different times, so a cycle counts only if a second read finds all of its waits again.
  */
 
 import { isWaitingForCallees, objectKeyOf, reasonOf, type Invocation, type Tables } from "@holdfast/engine";
 import { counted } from "@holdfast/protocol";
-import { placeOf, type InvocationPlace } from "@holdfast/storage";
 
+import {
+  collectWaits,
+  disjointCycles,
+  OPERATIONS_MAX,
+  ROWS_MAX,
+  type WaitsJob,
+} from "../deadlocks/wait-graph.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
-import { tryEverywhere, type Job } from "../engine/partition-jobs.ts";
 import { cancelAction, describeAction } from "./actions.ts";
 import { pageOf, short, type Finding } from "./finding.ts";
 
-/** Limits for one check: the starting points and the rows in each partition, the rounds of requests, and the cycles. */
-const OLDEST_QUEUED = 100;
-const CALLERS = 200;
-const ROWS_MAX = 2_000;
-const ROUNDS_MAX = 64;
-const CYCLES_MAX = 20;
-/** The number of open operations that are read for one invocation. */
-const OPERATIONS_MAX = 1_000;
 const NAMES_SHOWN = 6;
 
 export type Wait = {
@@ -41,56 +36,9 @@ export type Wait = {
 };
 export type Waits = ReadonlyMap<string, Wait>;
 
-export const WAITS: Job<{ readonly ids: readonly string[]; readonly limit: number }, readonly Wait[]> = {
-  job: "waits",
-};
+export const WAITS: WaitsJob<Wait> = { job: "waits" };
 
-/** Chooses the starting points in one partition. */
-export class WaitSample {
-  #after: InvocationPlace | undefined;
-
-  /**
-   * Returns the oldest queued invocations, because a deadlock with a lock soon has the oldest ones. It adds the next page of
-   * all callers, so that successive checks reach every cycle.
-   */
-  async next({ store }: EngineAccess): Promise<string[]> {
-    const order = "oldest";
-    const queued = await store.searchInvocations({ status: ["queued"], order, limit: OLDEST_QUEUED });
-    const page = { order, limit: CALLERS, ...(this.#after && { after: this.#after }) } as const;
-    const callers = await store.searchInvocations({
-      status: ["running", "suspended"],
-      reason: ["call"],
-      ...page,
-    });
-    const last = callers[CALLERS - 1];
-    this.#after = last && placeOf(order, last.id, last.columns);
-    return [...queued, ...callers].map(({ id }) => id);
-  }
-}
-
-/** Reads the in-flight invocations among `ids`, and then those that they wait for in this partition. */
-export async function ownWaits(
-  engine: EngineAccess,
-  ids: readonly string[],
-  limit: number,
-): Promise<readonly Wait[]> {
-  const { tables } = engine;
-  const waits: Wait[] = [];
-  // The set grows during the iteration.
-  const wanted = new Set(ids);
-  for (const id of wanted) {
-    await engine.pause();
-    const row = tables.invocations.get(id);
-    if (row === undefined || row.status === "completed") continue;
-    const wait = waitOf(tables, row);
-    waits.push(wait);
-    for (const next of wait.next)
-      if (wanted.size < limit && tables.partitions.remoteOwnerOf(next) === undefined) wanted.add(next);
-  }
-  return waits;
-}
-
-function waitOf(tables: Tables, row: Readonly<Invocation>): Wait {
+export function waitOf(tables: Tables, row: Readonly<Invocation>): Wait {
   const { id, status, target, open, awaiting } = row;
   const { service, key, handler } = target;
   const object = target.kind === "exclusive" ? tables.objects.get(objectKeyOf(target)) : undefined;
@@ -123,54 +71,13 @@ function waitOf(tables: Tables, row: Readonly<Invocation>): Wait {
   };
 }
 
-function ownerOf({ tables: { partitions } }: EngineAccess, id: string): number | undefined {
-  return partitions.remoteOwnerOf(id) ?? partitions.placement?.partition;
-}
-
-/** Reads the invocations that `seeds` wait for, directly or indirectly. Earlier seeds have priority. */
-export async function collectWaits(
-  engine: EngineAccess,
-  seeds: readonly string[],
-  rounds: number = ROUNDS_MAX,
-): Promise<Waits> {
-  const waits = new Map<string, Wait>();
-  const asked = new Set(seeds);
-  const used = new Map<number, number>();
-  let wanted = [...asked];
-  for (let round = 0; round < rounds && wanted.length > 0; round++) {
-    const byOwner = Map.groupBy(wanted, (id) => ownerOf(engine, id));
-    // One round uses at most half of the remaining rows, so that a wide call tree leaves some for a long cycle.
-    const requestFor = (partition: number) => {
-      const limit = Math.floor((ROWS_MAX - (used.get(partition) ?? 0)) / 2);
-      return { ids: byOwner.get(partition)?.slice(0, limit) ?? [], limit };
-    };
-    const found = await tryEverywhere(engine, WAITS, requestFor);
-    wanted = [];
-    for (const [partition, own = []] of found.entries()) {
-      used.set(partition, (used.get(partition) ?? 0) + own.length);
-      for (const wait of own) {
-        await engine.pause();
-        waits.set(wait.id, wait);
-        for (const next of wait.next) if (!asked.has(next) && asked.add(next)) wanted.push(next);
-      }
-    }
-    wanted = wanted.filter((id) => !waits.has(id));
-    // Each further round would wait for the unavailable partition again.
-    if (found.includes(undefined)) break;
-  }
-  return waits;
-}
-
 /** Returns the confirmed cycles that span partitions. No two of them share an invocation. */
 export async function findCycles(engine: EngineAccess, waits: Waits): Promise<Array<readonly Wait[]>> {
-  const cycles: Array<readonly Wait[]> = [];
-  const visited = new Set<string>();
-  for (const start of waits.keys()) {
-    const cycle = cycles.length < CYCLES_MAX ? await cycleFrom(engine, waits, start, visited) : undefined;
-    if (cycle !== undefined) cycles.push(cycle);
-  }
+  const blocked = new Map([...waits].filter(([, { mayContinue }]) => !mayContinue));
+  const cycles = await disjointCycles(engine, blocked);
   const again = await collectWaits(
     engine,
+    WAITS,
     cycles.flat().map(({ id }) => id),
     1,
   );
@@ -180,36 +87,6 @@ export async function findCycles(engine: EngineAccess, waits: Waits): Promise<Ar
       return wait?.mayContinue === false && wait.next.includes(cycle[(at + 1) % cycle.length]?.id ?? "");
     }),
   );
-}
-
-/** Searches depth first, and skips the invocations that an earlier search has visited. */
-async function cycleFrom(
-  engine: EngineAccess,
-  waits: Waits,
-  start: string,
-  visited: Set<string>,
-): Promise<readonly Wait[] | undefined> {
-  const path: Array<{ readonly wait: Wait; next: number }> = [];
-  const places = new Map<string, number>();
-  const enter = (id: string): void => {
-    const wait = waits.get(id);
-    if (wait === undefined || wait.mayContinue || visited.has(id)) return;
-    visited.add(id);
-    places.set(id, path.push({ wait, next: 0 }) - 1);
-  };
-  enter(start);
-  for (let top = path.at(-1); top !== undefined; top = path.at(-1)) {
-    await engine.pause();
-    const id = top.wait.next[top.next++];
-    if (id === undefined) {
-      places.delete(top.wait.id);
-      path.pop();
-    } else if (places.has(id)) {
-      const cycle = path.slice(places.get(id)).map(({ wait }) => wait);
-      if (cycle.some((wait) => ownerOf(engine, wait.id) !== ownerOf(engine, id))) return cycle;
-    } else enter(id);
-  }
-  return undefined;
 }
 
 export function deadlockFinding(cycle: readonly Wait[]): Finding {

@@ -146,6 +146,8 @@ export class HandlerMeters implements FoldWatcher {
   onAccepted: ((row: Readonly<Invocation>) => void) | undefined;
   /** Like `onCompleting`, for the record that accepts an event. */
   onEvent: ((event: NewEvent) => void) | undefined;
+  /** See `FoldWatcher.awaited`. */
+  onAwaited: ((target: Readonly<Invocation>) => void) | undefined;
   readonly signal: ChangeSignal = new ChangeSignal();
   readonly #meters = new Map<string, Map<string, HandlerMeter>>();
   /** One meter per service for its handlers beyond `HANDLERS_MAX`. */
@@ -209,6 +211,10 @@ export class HandlerMeters implements FoldWatcher {
     if (!this.#isLive) return;
     meter.accepted += 1;
     this.onAccepted?.(row);
+  }
+
+  awaited(target: Readonly<Invocation>): void {
+    this.onAwaited?.(target);
   }
 
   eventAccepted(event: NewEvent): void {

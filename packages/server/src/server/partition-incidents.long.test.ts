@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
+import { createServer as createHttp2Server } from "node:http2";
 import { json } from "node:stream/consumers";
 import { it } from "node:test";
 
 import { handler as withOptions, object, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
+import * as restate from "@restatedev/restate-sdk";
 
 import { adminRequests, sendTo } from "./testing/admin-requests.ts";
 import { servePartitions } from "./testing/partitions.ts";
@@ -15,9 +17,6 @@ const node = object("node", {
     next === undefined ? "done" : await ctx.call(node.visit, next, rest),
   sleep: async (ctx) => await ctx.sleep("1h"),
   callSleeper: async (ctx, key: string) => await ctx.call(node.sleep, key),
-  attach: async (ctx, id: string) => await ctx.attach(id),
-  sendAndAttach: async (ctx, key: string) =>
-    await ctx.attach(await ctx.send(node.attach, key, ctx.invocationId)),
   stuck: withOptions({ retry: { attempts: 1, whenExhausted: "pause" } }, async () => {
     throw new Error("the bank is down");
   }),
@@ -63,12 +62,32 @@ async function world(t, settings = {}) {
   return { ...partitions, ...admin, rowOf, begin, openWhen };
 }
 
+/** The server does not break a cycle that consists only of Restate SDK handlers. */
+const ring = restate.object({
+  name: "ring",
+  handlers: {
+    visit: async (ctx, [next, ...rest]) => await ctx.objectClient(ring, next).visit(rest),
+    attach: async (ctx, id) => await ctx.attach(id),
+    sendAndAttach: async (ctx, key) =>
+      await ctx.attach(await ctx.objectSendClient(ring, key).attach(ctx.request().id).invocationId),
+  },
+});
+
 it("reports cycles of calls, locks and attaches across partitions, but not long waits", async (t) => {
-  const { begin, keyIn, openWhen, ok, rowOf, stop } = await world(t);
+  const { begin, keyIn, openWhen, ok, rowOf, stop, ingressUrls } = await world(t);
+  const server = createHttp2Server(restate.createEndpointHandler({ services: [ring], logger: () => {} }));
+  server.on("session", (session) => session.unref());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => void server.close());
+  await ok("POST", "/deployments", { url: `http://127.0.0.1:${server.address().port}` });
   await begin(1, "long", "callSleeper", keyIn(2, "long"));
   await begin(1, "long", "visit", []);
-  const holder = await begin(1, "a", "visit", [keyIn(2, "a"), keyIn(0, "a"), keyIn(1, "a")]);
-  await begin(0, "b", "sendAndAttach", keyIn(2, "b"));
+  const holder = await sendTo(`${ingressUrls[0]}/ring/${keyIn(1, "a")}/visit`, [
+    keyIn(2, "a"),
+    keyIn(0, "a"),
+    keyIn(1, "a"),
+  ]);
+  await sendTo(`${ingressUrls[0]}/ring/${keyIn(0, "b")}/sendAndAttach`, keyIn(2, "b"));
   const open = await openWhen((all) => all.length >= 2);
   assert.deepEqual(
     open.map(({ kind, calls }) => [kind, calls]),
@@ -79,7 +98,7 @@ it("reports cycles of calls, locks and attaches across partitions, but not long 
   );
   const [{ cause, actions }] = open;
   for (const partition of [0, 1, 2])
-    assert.ok(cause.includes(`node/${keyIn(partition, "a")}/visit (inv_`), cause);
+    assert.ok(cause.includes(`ring/${keyIn(partition, "a")}/visit (inv_`), cause);
   const [victim] = actions[0].filter.ids;
   assert.equal(rowOf(victim).status, "queued");
   await ok("POST", `/invocations/${victim}/cancel`, {});

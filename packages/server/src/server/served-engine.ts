@@ -17,6 +17,7 @@ import { Alerts } from "../alerts/alerts.ts";
 import { readReceivers } from "../alerts/receivers.ts";
 import { systemClock } from "../base/clock.ts";
 import type { PartitionPeers } from "../cluster/partition-peers.ts";
+import { DeadlockWatch } from "../deadlocks/deadlock-watch.ts";
 import type { Engine } from "../engine/engine.ts";
 import { EngineHistory } from "../history/engine-history.ts";
 import { allowedHosts, isLoopbackAddress, type AccessRules } from "../http/access.ts";
@@ -82,6 +83,7 @@ export async function serveEngine(
   const { config, listeners, log, authenticate, peers } = parts;
   if (peers !== undefined && engine.links !== undefined)
     engine.partitions = opened.use(peers.lead(engine.links, log.defect)).calls;
+  if (engine.partitions !== undefined) opened.use(new DeadlockWatch(engine, log.defect));
   serveStreamProcedures(engine);
   const versions = new VersionWatch(engine, {
     listedBy: "holdfast deployments unserved",

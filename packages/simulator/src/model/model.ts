@@ -108,6 +108,8 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
       return;
     case "count-running":
       throw new Error("The model does not cover limit rules that span partitions");
+    case "break-deadlock":
+      throw new Error("The model does not cover deadlocks that span partitions");
     case "forget-events":
       for (const [topic, position] of body.events)
         if (state.expiredEvents.get(topic) === position) state.expiredEvents.delete(topic);

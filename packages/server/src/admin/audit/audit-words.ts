@@ -95,6 +95,7 @@ export function entryTextOf(tables: Tables, body: RecordBody): AuditEntryText | 
     case "delete-events":
     case "redeliver-event":
     case "forget-events":
+    case "break-deadlock":
     case "keep-documents":
     case "receive":
     case "set-placement":

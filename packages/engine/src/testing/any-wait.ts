@@ -1,0 +1,15 @@
+/** Generates the wait of a `break-deadlock` record. */
+import fc from "fast-check";
+
+import type { NewWait } from "../task-rows.ts";
+
+export const anyWait: fc.Arbitrary<NewWait> = fc.record(
+  {
+    kind: fc.constantFrom("call", "attach"),
+    caller: fc.string(),
+    completionId: fc.nat(),
+    target: fc.string(),
+    isCreated: fc.boolean(),
+  },
+  { noNullPrototype: true },
+);

@@ -1,0 +1,104 @@
+/**
+ * Breaks the deadlocks that span partitions. Only partition 0 searches, and one search breaks only disjoint cycles, so cycles
+ * that share the failed call lose no second call. Nothing is stored until a call fails, so a crash only repeats the search.
+ */
+
+import type { BreakDeadlockRecord } from "@holdfast/engine";
+
+import type { Engine } from "../engine/engine.ts";
+import { serveJob, tryEverywhere, tryJob, type Job } from "../engine/partition-jobs.ts";
+import { edgesAround, isCurrent, memberOf, resolutionOf, type Edge, type Member } from "./cycles.ts";
+import { Suspects } from "./suspects.ts";
+import { collectWaits, disjointCycles, ownerOf, ownWaits, type WaitsJob } from "./wait-graph.ts";
+
+const POLL_MS = 1_000;
+/** The number of suspects that share the row limits of one search. */
+const SUSPECTS_PER_SEARCH = 50;
+/** The number of times that a search follows a chain into another partition. */
+const ROUNDS_MAX = 1_000;
+
+const SUSPECTS: Job<undefined, readonly string[]> = { job: "deadlock-suspects" };
+const MEMBERS: WaitsJob<Member> = { job: "deadlock-members" };
+const CONFIRM: Job<readonly Edge[], boolean> = { job: "confirm-deadlock" };
+const BREAK: Job<BreakDeadlockRecord, boolean> = { job: "break-deadlock" };
+
+export class DeadlockWatch {
+  readonly #engine: Engine;
+  readonly #closing = new AbortController();
+
+  constructor(engine: Engine, onError: (error: unknown) => void) {
+    this.#engine = engine;
+    const { signal } = this.#closing;
+    const suspects = new Suspects(engine);
+    engine.meters.onAwaited = (target) => suspects.add(target);
+    serveJob(engine, signal, SUSPECTS, () => suspects.poll());
+    serveJob(engine, signal, MEMBERS, (request) => ownWaits(engine, request, memberOf));
+    serveJob(engine, signal, CONFIRM, (edges) => this.#confirm(edges));
+    serveJob(engine, signal, BREAK, async (record) => {
+      // If the partition accepts no records, a later search finds the cycle again.
+      const outcome = await engine.propose(record).catch(() => undefined);
+      return outcome?.ok === true && outcome.detail?.unchanged !== true;
+    });
+    if (engine.tables.partitions.isCoordinator) void this.#run(onError);
+  }
+
+  [Symbol.dispose](): void {
+    this.#closing.abort();
+  }
+
+  async #run(onError: (error: unknown) => void): Promise<void> {
+    const { signal } = this.#closing;
+    for (;;) {
+      await this.#engine.delay(POLL_MS);
+      if (signal.aborted) return;
+      await this.#check().catch((error: unknown) => {
+        if (!signal.aborted) onError(error);
+      });
+    }
+  }
+
+  async #check(): Promise<void> {
+    const suspects = (await tryEverywhere(this.#engine, SUSPECTS, () => undefined)).flatMap(
+      (ids) => ids ?? [],
+    );
+    // The list grows during the iteration, because a suspect can be part of further cycles.
+    const searches: string[][] = [];
+    while (suspects.length > 0) searches.push(suspects.splice(0, SUSPECTS_PER_SEARCH));
+    for (const ids of searches)
+      if (!this.#closing.signal.aborted && (await this.#search(ids))) searches.push(ids);
+  }
+
+  /** Returns true if it has broken a cycle. */
+  async #search(suspects: readonly string[]): Promise<boolean> {
+    const engine = this.#engine;
+    const members = await collectWaits(engine, MEMBERS, suspects, ROUNDS_MAX);
+    // As with one partition, a cycle of only Restate SDK handlers is left to the operator.
+    const cycles = await disjointCycles(engine, members, (cycle) =>
+      cycle.some(({ usesHoldfastSdk }) => usesHoldfastSdk),
+    );
+    return (await Promise.all(cycles.map((cycle) => this.#break(cycle)))).includes(true);
+  }
+
+  async #break(cycle: readonly Member[]): Promise<boolean> {
+    const engine = this.#engine;
+    const edges = edgesAround(cycle);
+    const owners = new Set(cycle.map(({ id }) => ownerOf(engine, id)));
+    const confirmations = await Promise.all(
+      Array.from(owners, (owner) => tryJob(engine, owner, CONFIRM, edges)),
+    );
+    if (!confirmations.every(Boolean) || this.#closing.signal.aborted) return false;
+    const record = resolutionOf(cycle);
+    return (await tryJob(engine, ownerOf(engine, record.wait.target), BREAK, record)) === true;
+  }
+
+  async #confirm(edges: readonly Edge[]): Promise<boolean> {
+    const engine = this.#engine;
+    for (const edge of edges) {
+      await engine.pause();
+      if (!isCurrent(engine.tables, edge)) return false;
+    }
+    // A crash could undo a wait, and a former leader could report one that has ended.
+    await new Promise<void>((resolve, reject) => engine.whenDurable(resolve, reject));
+    return true;
+  }
+}
