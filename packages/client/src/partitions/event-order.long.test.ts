@@ -82,3 +82,16 @@ it("does not time out a wait whose event has been accepted and is in transit", a
   servers[1].engine.links.isPostponing = false;
   assert.equal(await clients[1].invocation(invocationId).attach(), true);
 });
+
+it("responds to a client's event when all partitions have it", async (t) => {
+  const { clients, servers, keyIn } = await connectPartitions(t, services);
+  const { engine } = servers[0];
+  const whenFlushed = engine.links.whenFlushed.bind(engine.links);
+  t.mock.method(engine.links, "whenFlushed", () => whenFlushed(600_000));
+  servers[2].engine.links.isPostponing = true;
+  const seen = clients[0].emit(paid, keyIn(0)).then(() => servers[2].engine.tables.events.log.position);
+  await until(() => engine.tables.events.log.position > 0);
+  await clients[0].call(shop.nap, keyIn(0), 20);
+  servers[2].engine.links.isPostponing = false;
+  assert.equal(await seen, engine.tables.events.log.position);
+});

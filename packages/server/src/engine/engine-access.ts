@@ -20,6 +20,7 @@ import type { HandlerMeters } from "../metrics/handler-meters.ts";
 import type { Sample } from "../metrics/sample.ts";
 import type { Urgency } from "../partition/batcher.ts";
 import type { InvocationAddress } from "../partition/invocation-ids.ts";
+import type { PartitionLinks } from "../partition/partition-links.ts";
 import type { StreamListener } from "../partition/stream-watchers.ts";
 import type { PartitionCalls } from "./partition-calls.ts";
 
@@ -34,6 +35,7 @@ export interface EngineAccess {
   readonly tables: Tables;
   /** Set while the engine serves as one partition of several. */
   readonly partitions?: PartitionCalls | undefined;
+  readonly links?: PartitionLinks | undefined;
   /** True if handlers run in this process. */
   readonly hasOwnCode?: boolean;
   readonly bodies: BodyProcessor;

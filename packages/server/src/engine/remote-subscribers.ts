@@ -18,12 +18,11 @@ type Question = { readonly last: number; readonly subscribers: readonly Subscrib
 
 export const FIND_SUBSCRIBERS: Procedure<Question, Array<string | undefined>> = { name: "find-subscribers" };
 
-/** Waits until this partition has applied a message of the coordinator. Returns false after a timeout. */
-export async function awaitCoordinator(engine: EngineAccess, last: number): Promise<boolean> {
+/** Waits until this partition has applied a message of the coordinator, or until a timeout. */
+async function awaitCoordinator(engine: EngineAccess, last: number): Promise<void> {
   const until = engine.now() + TIMEOUT_MS;
   const isReceived = (): boolean => engine.tables.partitions.link(COORDINATOR).received >= last;
   while (!isReceived() && engine.now() < until) await engine.delay(POLL_MS);
-  return isReceived();
 }
 
 /** Returns the ID of each subscriber's invocation, or undefined if it has not been created. */

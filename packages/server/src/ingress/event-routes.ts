@@ -4,7 +4,7 @@ import { COORDINATOR, type NewEvent } from "@holdfast/engine";
 import { EVENT_BYTES_MAX, HoldfastError, IngressHeader, requireValidEvent } from "@holdfast/protocol";
 
 import { decodeUtf8 } from "../base/strict-json.ts";
-import { confirmCancellations } from "../engine/remote-cancellations.ts";
+import { confirmEvents } from "../engine/confirm-events.ts";
 import { confirmSubscribers } from "../engine/remote-subscribers.ts";
 import { sendEvent, sendEvents } from "../engine/send-events.ts";
 import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
@@ -48,8 +48,11 @@ export function handleEvents(
       });
       const events = parsed.map((event, index) => repeatable(req, event, index));
       const results = await sendEvents(engine, events, req.forwarded?.isRepeated);
-      await confirmCancellations(engine, events);
-      sendJson(res, 200, { results: await confirmSubscribers(engine, events, results) });
+      const [confirmed] = await Promise.all([
+        confirmSubscribers(engine, events, results),
+        confirmEvents(engine, events),
+      ]);
+      sendJson(res, 200, { results: confirmed });
     };
     return readBody(req, limit, (body) => void sendList(body).catch(refuse), refuse);
   }
@@ -62,8 +65,11 @@ export function handleEvents(
     const check = { what: { service: "events", handler: name }, certain: undefined, contentType, depthMax };
     if (contentType !== BYTES) await engine.bodies.runOrReject("checkValue", value, check);
     const event = repeatable(req, { ...address, value }, 0);
-    const [result] = await confirmSubscribers(engine, [event], [await sendEvent(engine, event)]);
-    await confirmCancellations(engine, [event]);
+    const accepted = await sendEvent(engine, event);
+    const [[result]] = await Promise.all([
+      confirmSubscribers(engine, [event], [accepted]),
+      confirmEvents(engine, [event]),
+    ]);
     sendJson(res, 202, result);
   };
   const eventLimit = { bytesMax: EVENT_BYTES_MAX, name: "the size of an event", budget };

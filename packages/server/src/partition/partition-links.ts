@@ -91,6 +91,7 @@ export class PartitionLinks {
   readonly timeouts: EventTimeouts;
   readonly #deps: LinkDeps;
   readonly #outboxes = new Map<number, Outbox>();
+  readonly #eventFlushes: FlushQueue;
   readonly #counts: RunningCounts;
   #stopRemoving: (() => void) | undefined;
   #isClosed = false;
@@ -111,7 +112,8 @@ export class PartitionLinks {
           done,
         ),
       );
-    this.barrier = new EventBarrier(deps.tables, flushesTo([own, ...others]));
+    this.#eventFlushes = flushesTo([own, ...others]);
+    this.barrier = new EventBarrier(deps.tables, this.#eventFlushes);
     this.timeouts = new EventTimeouts(deps, flushesTo([own]));
   }
 
@@ -187,6 +189,14 @@ export class PartitionLinks {
     await promise;
     for (const stop of stops) stop();
     return [...late];
+  }
+
+  /** Resolves with true when all partitions have applied the events so far, or with false after `ms`. */
+  whenFlushed(ms: number): Promise<boolean> {
+    const { promise, resolve } = Promise.withResolvers<boolean>();
+    const stop = this.#deps.clock.after(ms, () => resolve(false));
+    this.#eventFlushes.request(() => resolve(true));
+    return promise.finally(stop);
   }
 
   /** The state of the outbox for each other partition. */

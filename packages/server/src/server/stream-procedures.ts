@@ -1,7 +1,6 @@
 import { outputIn, STEP_OUTPUT } from "../admin/invocations/step-output.ts";
 import { CANCEL_WRITERS, cancelOwnWriters } from "../engine/cancel-writers.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
-import { CONFIRM_RECEIPT, confirmReceipt } from "../engine/remote-cancellations.ts";
 import { FIND_SUBSCRIBERS, findSubscribers } from "../engine/remote-subscribers.ts";
 import { AWAIT_WRITER, awaitWriter, DESCRIBE_WRITER, describeWriter } from "../engine/remote-writers.ts";
 
@@ -11,6 +10,5 @@ export function serveStreamProcedures(engine: EngineAccess): void {
   engine.partitions?.serve(AWAIT_WRITER, (input) => awaitWriter(engine, input));
   engine.partitions?.serve(CANCEL_WRITERS, (input) => cancelOwnWriters(engine, input));
   engine.partitions?.serve(STEP_OUTPUT, (input) => outputIn(engine, input));
-  engine.partitions?.serve(CONFIRM_RECEIPT, (input) => confirmReceipt(engine, input));
   engine.partitions?.serve(FIND_SUBSCRIBERS, (input) => findSubscribers(engine, input));
 }

@@ -20,9 +20,9 @@ import {
 
 import { iso } from "../../base/shown-time.ts";
 import { auditDocument } from "../../engine/audit-entry.ts";
+import { confirmMessages } from "../../engine/confirm-events.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { forgetExpiredEvents } from "../../engine/expired-events.ts";
-import { confirmMessages } from "../../engine/remote-cancellations.ts";
 import { boolean, instant, invalid, readFields, required, text } from "../../http/json-request.ts";
 import {
   jsonOf,
