@@ -16,7 +16,10 @@ const SLIPWAY = "apps/slipway/src/";
 const RESTATE_WIRE = [`${SERVER}invoker/restate/`, "interop/src/conformance/", "interop/src/harness/"];
 
 /** Long tests that run with every selection. */
-export const ALWAYS: readonly string[] = ["packages/cli/src/init/supported-nodes."];
+export const ALWAYS: readonly string[] = [
+  "packages/cli/src/init/supported-nodes.",
+  "packages/cli/src/parity.",
+];
 
 export const AREAS: readonly Area[] = [
   {

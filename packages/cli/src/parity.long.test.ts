@@ -1,0 +1,76 @@
+// Runs one application embedded, on one server and on three partitions, and expects the same results from each.
+
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+
+import { connect } from "@holdfast/client";
+import { serve } from "@holdfast/sdk";
+import { Holdfast } from "@holdfast/server";
+import { evenLayout, partitionOfPlace } from "@holdfast/server/internals";
+import { EngineProcess, TemporaryDirectory } from "@holdfast/testkit";
+
+import { scenarios, services } from "./testing/parity/application.ts";
+import { LIMITS } from "./testing/parity/calls.ts";
+import { endpointOptions } from "./testing/parity/integrations.ts";
+import type { Caller } from "./testing/parity/scenario.ts";
+import { unusedMembers } from "./testing/parity/unused-members.ts";
+
+const PARTITIONS = [0, 1, 2];
+const LAYOUT = evenLayout(PARTITIONS.length);
+const PAIRS = PARTITIONS.flatMap((own) => PARTITIONS.map((peer) => [own, peer]));
+const TIMEOUT_MS = 240_000;
+let keyCount = 0;
+
+function newKeyIn(partition: number): string {
+  for (;;) {
+    const key = `k${keyCount++}`;
+    if (partitionOfPlace(LAYOUT, key) === partition) return key;
+  }
+}
+
+async function runScenarios(t: TestContext, caller: Caller): Promise<void> {
+  const byPair = (results: unknown[]) =>
+    Object.fromEntries(PAIRS.map((pair, index) => [pair.join(" to "), results[index]]));
+  const subtests = scenarios.map(({ name, run, expected }) =>
+    t.test(name, { timeout: TIMEOUT_MS }, async () => {
+      const results = await Promise.all(
+        PAIRS.map(([own, peer]) => run(caller, newKeyIn(own), newKeyIn(peer))),
+      );
+      assert.deepEqual(byPair(results), byPair(PAIRS.map(() => expected)));
+    }),
+  );
+  await Promise.all(subtests);
+}
+
+test("the application uses every member of the context and every option", () => {
+  assert.deepEqual(unusedMembers(), [
+    // This member exists only as a type.
+    "SendHandle.~output",
+    // This option sets an HTTP header, and the embedded engine sends no HTTP response.
+    "HandlerSpec.responseType",
+  ]);
+});
+
+test("embedded", { concurrency: true }, async (t) => {
+  using directory = new TemporaryDirectory();
+  await using engine = await Holdfast.open({ dir: directory.path, services, ...endpointOptions });
+  await engine.setLimitRules(LIMITS);
+  await runScenarios(t, engine);
+});
+
+for (const [name, count] of Object.entries({ "one server": 1, "three partitions": PARTITIONS.length })) {
+  test(name, { concurrency: true }, async (t) => {
+    using directory = new TemporaryDirectory();
+    const endpoint = await serve({ services, port: 0, ...endpointOptions });
+    t.after(() => endpoint.close());
+    await using server = await EngineProcess.start({
+      data: directory.path,
+      settings: { "partitions.count": count },
+    });
+    await server.register(endpoint.url);
+    const client = connect({ url: server.ingressUrl, adminUrl: server.adminUrl });
+    for (const [pattern, concurrency] of Object.entries(LIMITS))
+      await client.admin.limitRules.set({ pattern, concurrency });
+    await runScenarios(t, client);
+  });
+}
