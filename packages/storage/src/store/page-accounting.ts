@@ -44,9 +44,10 @@ function isAccountedFor(page: Buffer): boolean {
   if (!isLeaf && kind !== INDEX_INTERIOR && kind !== TABLE_INTERIOR) return true;
   const [cells, contentAt, fragmentedBytes] = [page.readUInt16BE(3), page.readUInt16BE(5), page.readUInt8(7)];
   let total = contentAt + fragmentedBytes;
-  for (let previous = 0, free = page.readUInt16BE(1); free > previous; free = page.readUInt16BE(free)) {
+  for (let previous = contentAt, free = page.readUInt16BE(1); free > 0; free = page.readUInt16BE(free)) {
+    if (free < previous) return false;
     total += page.readUInt16BE(free + 2);
-    previous = free;
+    previous = free + 1;
   }
   const headerBytes = isLeaf ? 8 : 12;
   for (let cell = 0; cell < cells; cell++)

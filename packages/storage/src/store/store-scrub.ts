@@ -84,15 +84,17 @@ export type ScrubOptions = {
 
 /** Checks the whole store, and yields after each slice. No snapshot is held between slices. Throws `StoreCorruptError`. */
 export function* scrub(options: ScrubOptions): Generator<void, void, undefined> {
-  yield* scrubPages(options);
-  for (const check of TABLE_CHECKS) {
-    try {
+  let table = "(pages)";
+  try {
+    yield* scrubPages(options);
+    for (const check of TABLE_CHECKS) {
+      ({ table } = check);
       for (let key = scrubRows(options, check); key !== undefined; key = scrubRows(options, check, key))
         yield;
-    } catch (error) {
-      throw asDamage(error, options.path, { table: check.table });
+      yield;
     }
-    yield;
+  } catch (error) {
+    throw asDamage(error, options.path, { table });
   }
 }
 
