@@ -57,6 +57,7 @@ export async function openMysqlEntries(
   const driver = await loadDriver();
   const proof = `INSERT INTO ${tables.proof} SELECT 1, 1 FROM DUAL WHERE ${IS_WRITABLE} ON DUPLICATE KEY UPDATE count = count + 1`;
   const store = new MysqlEntries(
+    `${servers[0]?.database}.${prefix}`,
     tables,
     (onCaution) =>
       new Connection({ driver, needsReplica: replication === "required", proof, onCaution }, servers),
@@ -70,6 +71,7 @@ export async function openMysqlEntries(
 
 class MysqlEntries implements EntryStore {
   readonly files: SharedFiles;
+  readonly location: string;
   caution: string | undefined;
   readonly #tables: Tables;
   readonly #writer: Connection;
@@ -77,8 +79,13 @@ class MysqlEntries implements EntryStore {
   /** An SQL expression for the position of the very first entry. */
   readonly #beginning: string;
 
-  constructor(tables: Tables, connect: (onCaution: (caution: string | undefined) => void) => Connection) {
+  constructor(
+    location: string,
+    tables: Tables,
+    connect: (onCaution: (caution: string | undefined) => void) => Connection,
+  ) {
     const onCaution = (caution: string | undefined): void => void (this.caution = caution);
+    this.location = location;
     this.#tables = tables;
     this.#writer = connect(onCaution);
     this.#reader = connect(onCaution);

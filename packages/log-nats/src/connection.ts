@@ -29,6 +29,8 @@ const REQUEST_MS = 3_000;
 const RECONNECT_MS = 100;
 /** A replica that sends nothing for this long is considered unreachable. */
 const SILENCE_MS = 500;
+/** If this many bytes arrive within `SILENCE_MS`, a large message is still in transit. */
+const TRANSIT_BYTES = 64 * 1024;
 /** The connection switches to another server after this long without a response. */
 const PATIENCE_MS = 3_000;
 /**
@@ -191,7 +193,13 @@ export class Connection {
   ): Promise<readonly StoredMsg[]> {
     const found: StoredMsg[] = [];
     const { promise, resolve, reject } = Promise.withResolvers<void>();
-    const timer = setTimeout(resolve, SILENCE_MS);
+    const received = (): number => (this.#nats as WithSocket).protocol?.transport?.socket?.bytesRead ?? 0;
+    let before = received();
+    const timer = setTimeout(() => {
+      if (received() - before < TRANSIT_BYTES) resolve();
+      else timer.refresh();
+      before = received();
+    }, SILENCE_MS);
     const answer = await this.#manager.direct.getBatch(stream, {
       seq,
       batch,

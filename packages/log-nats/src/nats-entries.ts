@@ -32,7 +32,7 @@ const FULL = new Set([10_077, 10_002, 10_023, 10_047]);
  */
 const PUT_MS = 1_000;
 /** The minimum throughput that a log requires of the network and disks, in bytes per millisecond. */
-const PUT_BYTES_PER_MS = 5_000;
+const PUT_BYTES_PER_MS = 1_000;
 
 /** The maximum number of entries and bytes in one response. */
 const READ_COUNT = 1_000;
@@ -102,6 +102,10 @@ class NatsEntries implements EntryStore {
     this.#names = names;
     this.#pieces = new Pieces(reader, names);
     this.files = filesIn(this.#pieces);
+  }
+
+  get location(): string {
+    return this.#names.entries;
   }
 
   get localAddress(): string {

@@ -17,7 +17,7 @@ import type { Client } from "pg";
 import type { DatabaseAddress } from "./database-address.ts";
 
 const CONNECT_MS = 2_000;
-const REQUEST_MS = 5_000;
+export const REQUEST_MS = 5_000;
 /** The length of prepared statement names. PostgreSQL allows up to 63 characters. */
 const NAME_LENGTH = 32;
 /** The application name. It is set after login, because PgBouncer would keep a name passed at login on its pooled sessions. */

@@ -19,7 +19,7 @@ import {
   type StoredEntry,
 } from "@holdfast/storage/shared";
 
-import { codeOf, Connection, UNIQUE_VIOLATION, type Driver, type Row } from "./connection.ts";
+import { codeOf, Connection, REQUEST_MS, UNIQUE_VIOLATION, type Driver, type Row } from "./connection.ts";
 import { readAddress } from "./database-address.ts";
 import { filesIn } from "./shared-files.ts";
 
@@ -38,6 +38,8 @@ const READ_BYTES = 16 * 1024 * 1024;
 
 /** The read timeout in milliseconds. It allows for entries of the maximum size. */
 const READ_MS = 15_000;
+/** The minimum throughput that a write requires of the network and disks, in bytes per millisecond. */
+const PUT_BYTES_PER_MS = 1_000;
 
 /**
  * Connects to the database, and creates the tables if they do not exist. See `readAddress` for the format of `address`.
@@ -56,7 +58,8 @@ export async function openPostgresEntries(
     const schema = `"${where.schema}"`;
     if (inspect !== undefined) inspect(await suffixesOf(writer, where.schema));
     await createTables(writer, where.schema, schema);
-    return new PostgresEntries(writer, reader, schema, await cautionOf(reader));
+    const [[database] = []] = await reader.query("SELECT current_database()");
+    return new PostgresEntries(writer, reader, String(database), schema, await cautionOf(reader));
   } catch (error) {
     await Promise.all([writer.close(), reader.close()]);
     throw error;
@@ -140,6 +143,7 @@ async function createTables(connection: Connection, name: string, schema: string
 
 class PostgresEntries implements EntryStore {
   readonly files: SharedFiles;
+  readonly location: string;
   readonly caution: string | undefined;
   readonly #writer: Connection;
   readonly #reader: Connection;
@@ -150,7 +154,14 @@ class PostgresEntries implements EntryStore {
    */
   readonly #proof: string;
 
-  constructor(writer: Connection, reader: Connection, schema: string, caution: string | undefined) {
+  constructor(
+    writer: Connection,
+    reader: Connection,
+    database: string,
+    schema: string,
+    caution: string | undefined,
+  ) {
+    this.location = `${database}.${schema}`;
     this.caution = caution;
     this.#writer = writer;
     this.#reader = reader;
@@ -215,6 +226,7 @@ class PostgresEntries implements EntryStore {
       const rows = await this.#writer.query(
         `INSERT INTO ${schema}.entry SELECT $1::bigint, $2::bytea WHERE ${condition} RETURNING true`,
         [position, bytes],
+        REQUEST_MS + Math.floor(bytes.length / PUT_BYTES_PER_MS),
       );
       return rows.length === 1 ? "stored" : "refused";
     } catch (error) {

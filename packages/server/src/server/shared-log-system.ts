@@ -92,6 +92,7 @@ export function reporting(entries: EntryStore): EntryStore {
   const { files } = entries;
   return {
     localAddress: entries.localAddress,
+    location: entries.location,
     range: () => reached(entries.range()),
     hasGaps: () => reached(entries.hasGaps()),
     beginAt: (position) => reached(entries.beginAt(position)),

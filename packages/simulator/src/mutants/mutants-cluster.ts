@@ -32,8 +32,8 @@ export const clusterMutants: readonly Mutant[] = [
     name: "late-answer-believed",
     breaks: "A leader that was frozen acts on a late response, although another server has become leader.",
     file: LOG,
-    find: `    if (outcome === "stored" && !isLate(LATE_MS) && !wasSilent) return "ok";`,
-    replace: `    if (outcome === "stored" && !wasSilent) return "ok";`,
+    find: `    if (outcome === "stored" && !isLate(LATE_MS)) return "ok";`,
+    replace: `    if (outcome === "stored") return "ok";`,
   },
   {
     name: "unknown-taken-for-stored",

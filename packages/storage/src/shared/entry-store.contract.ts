@@ -26,6 +26,16 @@ export function testSharedLogIn(system: string, open: (name: string) => Promise<
     const name = `entries${++count}`;
     return { open: () => open(name), dispose: async () => {} };
   });
+  it(`the location of a log in ${system} depends on its name`, async () => {
+    const locations: string[] = [];
+    for (const name of ["original", "original", "duplicate"]) {
+      const store = await open(name);
+      locations.push(store.location);
+      await store.close();
+    }
+    assert.equal(locations[0], locations[1]);
+    assert.notEqual(locations[0], locations[2]);
+  });
   const newLog = async (): Promise<LogUnderTest> => {
     const name = `log${++count}`;
     const stores = new AsyncDisposableStack();
@@ -73,6 +83,13 @@ export function testEntryStore(name: string, factory: () => Promise<EntriesUnder
       assert.deepEqual(outcomes, ["refused", "stored", "refused", "refused", "stored", "refused", "stored"]);
       assert.deepEqual(await store.range(), { first: 1, last: 3 });
       assert.deepEqual(await positionsFrom(store, 1), [1, 2, 3]);
+    });
+
+    check("a probe stores nothing", async (_system, store) => {
+      const log = await leading(store);
+      await log.probe();
+      assert.equal(await store.put(2, bytesOf(2)), "stored");
+      assert.deepEqual(await store.range(), { first: 1, last: 2 });
     });
 
     check("exactly one concurrent writer of an entry succeeds", async (system, store) => {

@@ -33,6 +33,11 @@ export type PutOutcome = "stored" | "refused" | "full";
 export interface EntryStore {
   /** This machine's address on the network over which it reached the backend. */
   readonly localAddress: string;
+  /**
+   * The name of the log inside its backend, such as the database and the schema. It omits the host, which differs between
+   * servers and changes in a failover.
+   */
+  readonly location: string;
   /** A warning for the operator, if the backend is configured in a way that can lose entries. It can change. */
   readonly caution?: string | undefined;
   /** The space available for entries, in bytes. Undefined if only the disks limit it. */

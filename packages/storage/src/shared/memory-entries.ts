@@ -59,6 +59,7 @@ export type Carry = <T>(request: () => T) => Promise<T>;
 
 export class MemoryEntries implements EntryStore {
   readonly localAddress = "127.0.0.1";
+  readonly location = "memory";
   readonly files: SharedFiles;
   readonly #memory: EntryMemory;
   readonly #carry: Carry;

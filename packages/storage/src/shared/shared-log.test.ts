@@ -334,3 +334,47 @@ for (let seed = SEED; seed < SEED + 20; seed++) {
     );
   });
 }
+
+test("a leader that was frozen during a restore neither appends to the restored log nor trims it", async () => {
+  const memory = new EntryMemory();
+  let now = 0;
+  const frozen = await SharedLog.open({
+    store: new MemoryEntries(memory),
+    writer: "one",
+    edition: 1,
+    now: () => now,
+  });
+  await frozen.lead();
+  while (memory.last < 5) await append(frozen);
+  for (const position of [5, 4, 3]) memory.entries.delete(position);
+  const restored = await leading(memory, "two");
+  now += 60_000;
+  await frozen.trim(4);
+  while (memory.last < 5) await append(restored);
+  await assert.rejects(frozen.trim(4), LogCorruptError);
+  await assert.rejects(append(frozen), LogCorruptError);
+  assert.deepEqual([memory.first, memory.last, await append(restored)], [1, 5, "ok"]);
+});
+
+test("an append succeeds although every transfer of its entry is late", async () => {
+  let now = 0;
+  const size = 1_000_000;
+  const store = new MemoryEntries(new EntryMemory(), async (request) => {
+    const result = request();
+    if (result === "stored" || (Array.isArray(result) && result.some(({ bytes }) => bytes.length > size)))
+      now += 4_000;
+    return result;
+  });
+  const clock = () => (now < 100_000 ? now : assert.fail("the verification does not end"));
+  const log = await SharedLog.open({
+    store,
+    writer: "one",
+    edition: 1,
+    now: clock,
+    wait: async () => void clock(),
+  });
+  await log.lead();
+  const appending = append(log, size);
+  assert.ok(log.pendingBytes > size);
+  assert.deepEqual([await appending, await append(log), log.pendingBytes], ["ok", "ok", undefined]);
+});

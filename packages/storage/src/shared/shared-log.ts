@@ -50,6 +50,8 @@ const RETRY_MS_MAX = 500;
 const LATE_MS = 1_000;
 /** The equivalent of `LATE_MS` for a verification, which takes several requests, in milliseconds. */
 const LOOKED_LATE_MS = 3 * LATE_MS;
+/** The verification of an entry of this size can be late every time, because it reads the entry. */
+const LARGE_BYTES = 256 * 1024;
 /** The maximum number of reads from other replicas for an entry that is damaged or missing in one replica. */
 const ELSEWHERE_MAX = 10;
 const EMPTY = new Uint8Array(0);
@@ -106,6 +108,8 @@ export class SharedLog implements PartitionLog {
    * per second unless it is frozen.
    */
   #putAt = 0;
+  /** The size of the last entry that this process has appended. */
+  #appendedBytes = 0;
   /** Appends that have not resolved, oldest first. */
   #appends: Append[] = [];
   /** The entry that the next append must follow. */
@@ -176,6 +180,20 @@ export class SharedLog implements PartitionLog {
 
   get trouble(): string | undefined {
     return this.#trouble;
+  }
+
+  /**
+   * The size of the largest entry that the append in flight may transfer, or undefined if no append is in flight. A verification
+   * also reads the previous entry.
+   */
+  get pendingBytes(): number | undefined {
+    const [append] = this.#appends;
+    return append && Math.max(append.bytes.length, this.#appendedBytes);
+  }
+
+  /** Sends a write that the backend always rejects. Like an append, it waits or fails while the backend has paused writes. */
+  async probe(): Promise<void> {
+    await this.#store.put(Number.MAX_SAFE_INTEGER, EMPTY);
   }
 
   /** True if another process has taken over from this one. */
@@ -411,6 +429,7 @@ export class SharedLog implements PartitionLog {
         this.#trouble = undefined;
         if (outcome === "ok") {
           this.#appends.shift();
+          this.#appendedBytes = append.bytes.length;
           this.#advance(append.end);
           append.resolve("ok");
         } else this.#giveBack(outcome);
@@ -433,21 +452,29 @@ export class SharedLog implements PartitionLog {
 
   async #settle(append: Append): Promise<AppendOutcome> {
     let asked = this.#now();
-    // Verify the append if this leader has not written for a while. In the meantime, the backend might have lost entries and
-    // accepted the same number of entries from another leader.
+    // Check the log first if this leader has not written for a while. The backend might have been restored, and have accepted the
+    // same number of entries from another leader. It would then store this entry, which would break that leader's chain.
     const wasSilent = asked - this.#putAt >= LATE_MS;
     this.#putAt = asked;
     const isLate = (ms: number): boolean => this.#now() - asked >= ms;
-    let outcome = await this.#store.put(append.position, append.bytes).catch(() => "unknown" as const);
-    if (outcome === "stored" && !isLate(LATE_MS) && !wasSilent) return "ok";
+    let outcome = wasSilent
+      ? "unknown"
+      : await this.#store.put(append.position, append.bytes).catch(() => "unknown" as const);
+    if (outcome === "stored" && !isLate(LATE_MS)) return "ok";
     for (let pauseMs = RETRY_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, RETRY_MS_MAX)) {
       try {
         asked = this.#now();
         const found = await this.#find(append);
-        if (found === "ok" && isLate(LOOKED_LATE_MS)) continue;
+        if (found !== "fenced" && isLate(LOOKED_LATE_MS)) {
+          if ((this.pendingBytes ?? 0) < LARGE_BYTES) continue;
+          // A takeover since the lookup would have extended the log.
+          asked = this.#now();
+          const { last } = await this.#store.range();
+          if (last !== (found === "ok" ? append.position : this.tail()) || isLate(LATE_MS)) continue;
+        }
         if (found !== "absent") return found;
         if (outcome === "full") return "full";
-        asked = this.#now();
+        asked = this.#putAt = this.#now();
         outcome = await this.#store.put(append.position, append.bytes);
         if (outcome === "stored") {
           if (isLate(LATE_MS)) continue;
@@ -468,12 +495,17 @@ export class SharedLog implements PartitionLog {
     const { first, last } = await this.#store.range();
     if (last < position) {
       if (last < position - 1) throw damaged(position - 1, `it now ends at ${last}`);
+      await this.#requireOwnHistory();
       return "absent";
     }
-    const [newest] = await readWhole(this.#store, last);
+    // One read usually returns all entries that are needed, so that a large entry is transferred only once.
+    const fetched = last === position && position > first ? await readWhole(this.#store, position - 1) : [];
+    const entryAt = async (at: number): Promise<(typeof fetched)[number] | undefined> =>
+      fetched.find((entry) => entry.position === at) ?? (await readWhole(this.#store, at))[0];
+    const newest = await entryAt(last);
     const isLed = newest?.epoch === end.epoch && newest.kind !== "end";
     if (!isLed || first > position) return "fenced";
-    const [stored] = await readWhole(this.#store, position);
+    const stored = await entryAt(position);
     if (stored === undefined) {
       // A newer leader can trim the entry after the range was read.
       await this.#requireTrimmed(position);
@@ -484,10 +516,21 @@ export class SharedLog implements PartitionLog {
         position,
         "it contains an entry that is attributed to this server, but that this server did not write",
       );
-    const [before] = position > first ? await readWhole(this.#store, position - 1) : [];
+    const before = position > first ? await entryAt(position - 1) : undefined;
     if (before !== undefined && before.mark !== stored.previous)
       throw damaged(position, "the entry does not follow from the previous entry");
     return "ok";
+  }
+
+  /** Fails if the newest entry that this process has seen was replaced. Returns false if that entry is missing. */
+  async #requireOwnHistory(): Promise<boolean> {
+    const { position, mark } = this.#end;
+    const [stored] = await this.#store.read(position);
+    if (stored?.position !== position) return false;
+    const [entry] = await readWhole(this.#store, position, undefined, [stored]);
+    if (entry !== undefined && entry.mark !== mark)
+      throw damaged(position, "its history does not match the entries that this server wrote");
+    return entry !== undefined;
   }
 
   /** Fails if the log has lost entries that this process has seen, or if its next entry exists but cannot be read. */
@@ -509,6 +552,8 @@ export class SharedLog implements PartitionLog {
     for (const position of this.#marks.keys()) if (position < upTo) this.#marks.delete(position);
     const last = Math.min(upTo, this.#options.trimMax?.() ?? upTo, this.tail() - 1);
     if (!this.#isLeading || last < this.#first) return;
+    // The backend does not fence a trim. If the log was restored while this process was frozen, no checkpoint covers its entries.
+    if (!(await this.#requireOwnHistory())) return;
     await this.#store.trim(last);
     this.#first = last + 1;
   }
