@@ -81,6 +81,13 @@ for (const { name, skip, start: startBackend } of LOG_BACKENDS)
         assert.equal(keyOf("empty"), keyOf("first"));
       });
 
+    it("a leader repairs its log before it stops", async () => {
+      const leader = await startUsed("stopped");
+      await backend.removeEntries("stopped", "oldest");
+      await leader.stop();
+      assert.equal(await add(await start("stopped", "empty")), 2);
+    });
+
     it("a leader that cannot repair its log reports a problem, and its backup has all work", async () => {
       const leader = await startUsed("taken");
       // Another server stores a new secret before the leader notices the loss.

@@ -374,9 +374,25 @@ it("a server stops without waiting for a connection that is still in its handsha
 it("a client without the cluster secret is not served", async () => {
   const server = await PeerServer.listen({ host: "127.0.0.1", port: 0, secret: SECRET }, () => assert.fail());
   const stranger = new PeerClient(Buffer.alloc(32, 8));
-  const sent = stranger.request({ host: "127.0.0.1", port: server.port }, { path: "/" });
+  const sent = stranger.request({ name: "one", host: "127.0.0.1", port: server.port }, { path: "/" });
   sent.end();
   await once(sent, "error");
   stranger.close();
   await server.close();
+});
+
+it("a server that has taken the leader's address does not get the leader's requests", async (t) => {
+  const address = { host: "127.0.0.1", port: 0, secret: SECRET, name: "copy" };
+  const server = await PeerServer.listen(
+    address,
+    (_req, res) => res.end(),
+    () => assert.fail(),
+  );
+  const client = new PeerClient(SECRET);
+  t.after(() => (client.close(), server.close()));
+  const node = (name) => ({ name, host: "127.0.0.1", port: server.port });
+  const statusFor = async (name) =>
+    (await once(client.request(node(name), {}).end(), "response"))[0].resume().statusCode;
+  assert.deepEqual([await statusFor("copy"), await statusFor("live")], [200, 421]);
+  await once(client.upgrade(node("live"), { connection: "upgrade", upgrade: "calls" }).end(), "error");
 });

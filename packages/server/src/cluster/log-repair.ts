@@ -64,12 +64,19 @@ export class LogRepair {
     return this.#loss !== undefined;
   }
 
+  /** Makes the next check due immediately. */
+  expireCheck(): void {
+    this.#checkAt = 0;
+  }
+
   /** Checks the log if a check is due. `position` is the position up to which the log is durable. Never rejects. */
   async check(position: number, findCheckpoint: GetCheckpoint): Promise<void> {
     const { clock } = this.#options;
     if (this.isIncomplete || clock.elapsed() < this.#checkAt) return;
     try {
-      this.#loss = await this.#findLoss(findCheckpoint);
+      const loss = await this.#findLoss(findCheckpoint);
+      // A concurrent check may have found a loss in the meantime.
+      this.#loss ??= loss;
       this.#failed = undefined;
     } catch (error) {
       // A failure counts only if the log still accepts entries. Otherwise the backend is unavailable, which is reported already.

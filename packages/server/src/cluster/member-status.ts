@@ -3,7 +3,7 @@
 import { LogCorruptError, SHARED_LOG } from "@holdfast/storage";
 
 import type { Engine } from "../engine/engine.ts";
-import type { MemberState } from "./member.ts";
+import type { Member } from "./member.ts";
 import { outOfReach, type Node } from "./node.ts";
 
 export const DAMAGE_ADVICE: string =
@@ -17,16 +17,13 @@ export function isLogDamage(error: unknown): boolean {
 }
 
 export function healthOf(
-  { role, leader, trouble }: MemberState,
+  member: Member,
   engine: Engine | undefined,
   silent: Node | undefined,
 ): Pick<ReturnType<Engine["health"]>, "status" | "reason" | "refusal"> {
+  const { role, leader } = member.state;
   if (role === "leading" && engine !== undefined) return engine.health();
   const refusal =
-    trouble !== undefined
-      ? `the shared log is unreachable: ${trouble}`
-      : leader === undefined
-        ? "the cluster has no leader"
-        : silent && outOfReach(silent);
+    member.whyBehind() ?? (leader === undefined ? "the cluster has no leader" : silent && outOfReach(silent));
   return { status: "ok", ...(refusal === undefined ? {} : { refusal }) };
 }

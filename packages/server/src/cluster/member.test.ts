@@ -143,7 +143,7 @@ it("a follower gives the chosen successor a head start, and takes over if that s
     await leader.start();
     while (leader.state.role !== "leading") await new Promise(setImmediate);
     leader.retire();
-    leader.handOver(successor);
+    await leader.handOver(successor);
     while (leader.state.role === "leading") await new Promise(setImmediate);
     await leader.close();
     const clock = hurriedClock();
@@ -159,4 +159,69 @@ it("a follower gives the chosen successor a head start, and takes over if that s
   };
   assert.ok((await waitedMs("one")) < 1_500);
   assert.ok((await waitedMs("three")) >= 1_500);
+});
+
+async function ticksUntil(isDone: () => boolean): Promise<void> {
+  while (!isDone()) await new Promise(setImmediate);
+}
+
+it("the writer of the last entry counts as the leader only after it has appended again", async (t) => {
+  const memory = new EntryMemory();
+  const other = await openLog(memory, "two 10.0.0.2:1");
+  await other.lead();
+  const clock = hurriedClock();
+  const contacted = [];
+  const member = memberOn(memory, {
+    clock,
+    takeOverMs: Infinity,
+    onRole: ({ leader }) => leader && contacted.push(leader.name),
+    askLeader: async ({ name }) => void contacted.push(name),
+  });
+  t.after(() => member.close());
+  await member.start();
+  await ticksUntil(() => clock.elapsed() > 5_000);
+  assert.deepEqual(contacted, []);
+  await append(other);
+  await ticksUntil(() => member.state.position === 2);
+  assert.equal(member.state.leader.name, "two");
+});
+
+it("a follower is behind until it has caught up, and while it cannot read new entries", async (t) => {
+  const memory = new EntryMemory();
+  const other = await openLog(memory, "two 10.0.0.2:1");
+  await other.lead();
+  const [clock, store, reasons] = [hurriedClock(), new MemoryEntries(memory), new Set()];
+  const member = memberOn(memory, {
+    clock,
+    openLog: () => SharedLog.open({ store, writer: "one 10.0.0.1:1", edition: 1 }),
+    openStandby: async (log) => {
+      for (let count = 0; count < 200; count++) await append(other);
+      return { ...standbyOn(log), follow: () => reasons.add(member.whyBehind()) };
+    },
+  });
+  t.after(() => member.close());
+  await member.start();
+  assert.deepEqual([...reasons, member.whyBehind()], ["it is catching up with the shared log", undefined]);
+  member.retire();
+  const read = t.mock.method(store, "read", async () => []);
+  await append(other);
+  await ticksUntil(() => clock.elapsed() > 20_000);
+  assert.match(member.whyBehind(), /cannot read the shared log after position 201/);
+  read.mock.restore();
+  await ticksUntil(() => member.state.position > 201);
+  assert.equal(member.whyBehind(), undefined);
+});
+
+it("a leader with an incomplete log does not hand over, and warns when it stops", async () => {
+  const warnings = [];
+  const member = memberOn(new EntryMemory(), {
+    checkLog: async () => false,
+    onWarning: (text) => warnings.push(text),
+  });
+  await member.start();
+  await ticksUntil(() => member.state.role === "leading");
+  const hasHandedOver = await member.handOver();
+  await member.close();
+  assert.equal(hasHandedOver, false);
+  assert.match(warnings.join(), /remains the leader.*Keep this server's data directory/);
 });

@@ -8,7 +8,8 @@ import { LogFailedError, LogTrimmedError, type LogBatch } from "@holdfast/storag
 import type { SharedLog } from "@holdfast/storage/shared";
 
 import type { Clock } from "../base/clock.ts";
-import { nodeOf, type Node } from "./node.ts";
+import { LeaderSilence } from "./leader-silence.ts";
+import { leaderOf, nodeOf, type Node } from "./node.ts";
 
 /** The interval between polls of the log, in ms. */
 const POLL_MS = 100;
@@ -35,6 +36,10 @@ const RESIGN_MS = 2_000;
 const WARNED_MAX = 10;
 /** The number of entries to apply before yielding to the event loop. */
 const APPLIED_PER_TURN = 16;
+/** A read of this size may have been cut short by the backend. */
+const FULL_READ_BYTES = 2_000_000;
+/** A follower is stuck if it has read no heartbeat for this much longer than the takeover timeout, in ms. */
+const STUCK_MS = 10_000;
 
 /** An engine that has read the log and is ready to follow it or to lead. */
 export interface Standby {
@@ -62,6 +67,10 @@ export type MemberOptions = {
   readonly whyUnfit: () => string | undefined;
   /** Returns true if a follower is fit to lead. */
   readonly hasSuccessor: () => boolean;
+  /** Returns the `SharedLog.pendingBytes` of a leader, or undefined if it does not respond. Never rejects. */
+  readonly askLeader?: (leader: Node, epoch: number) => Promise<number | undefined>;
+  /** Returns false if the log lacks data that the next leader needs. Never rejects. */
+  readonly checkLog?: () => Promise<boolean>;
   readonly onRole: (state: MemberState) => void;
   readonly onWarning: (message: string) => void;
   /** Called when the server can no longer run as a leader or as a follower. Not called if `start` rejects. */
@@ -72,7 +81,7 @@ export type MemberState = {
   readonly role: "starting" | "following" | "leading";
   /** The time at which the server took this role, in epoch milliseconds. */
   readonly since: number;
-  /** Undefined while this server knows of no leader. */
+  /** Undefined while this server knows of no leader. See `Member.hasSeenAppend`. */
   readonly leader: Node | undefined;
   readonly epoch: number;
   readonly position: number;
@@ -98,6 +107,11 @@ export class Member {
   #hasStarted = false;
   #isFollowing = false;
   #successor: string | undefined;
+  /** The end of the log when this process first opened it. */
+  #openedAt: number | undefined;
+  #hasCaughtUp = false;
+  /** The time at which this server last read an entry, or started to follow. */
+  #progressAt = 0;
 
   constructor(options: MemberOptions) {
     this.#options = options;
@@ -113,10 +127,32 @@ export class Member {
     return this.#isFollowing && this.#options.clock.elapsed() >= this.#restUntil;
   }
 
+  /**
+   * True once the log has grown since this process opened it. Until then, the writer of the last entry does not count as the
+   * leader: if the log is a copy, that server leads the original.
+   */
+  get hasSeenAppend(): boolean {
+    return this.#log !== undefined && this.#log.tail() !== this.#openedAt;
+  }
+
+  /** True once `start` has resolved. */
+  get hasStarted(): boolean {
+    return this.#hasStarted;
+  }
+
+  /** Returns the reason why this server's data is not current, as a sentence fragment. */
+  whyBehind(): string | undefined {
+    const { clock, takeOverMs } = this.#options;
+    if (this.#role === "leading") return undefined;
+    if (this.#trouble !== undefined) return `the shared log is unreachable: ${this.#trouble}`;
+    if (!this.#hasCaughtUp) return "it is catching up with the shared log";
+    if (!this.#isFollowing || clock.elapsed() - this.#progressAt < takeOverMs + STUCK_MS) return undefined;
+    return `it cannot read the shared log after position ${this.state.position}`;
+  }
+
   get state(): MemberState {
     const end = this.#log?.end;
-    const isLed = end !== undefined && end.epoch > 0 && (end.kind === "records" || end.kind === "begin");
-    const leader = isLed ? nodeOf(end.writer) : undefined;
+    const leader = end !== undefined && this.hasSeenAppend ? leaderOf(end) : undefined;
     // An entry that this server wrote before it restarted or stepped down does not mean that it is still the leader.
     const isPast = leader?.name === this.#options.node.name && this.#role !== "leading";
     return {
@@ -135,11 +171,24 @@ export class Member {
     return this.#ready.promise;
   }
 
-  /** Hands leadership over to another server, preferably to `successor`. Does nothing if this server is not the leader. */
-  handOver(successor?: string): void {
-    if (this.#role !== "leading") return;
+  /**
+   * Hands leadership over to another server, preferably to `successor`. Does nothing if this server is not the leader, if its log
+   * is incomplete, or if `prepare` returns false. Returns true if the handover has started.
+   */
+  async handOver(successor?: string, prepare?: () => Promise<boolean>): Promise<boolean> {
+    const stop = this.#stop;
+    const isLeading = (): boolean => this.#role === "leading" && this.#stop === stop;
+    if (!isLeading() || !(await this.#checkLog("This server remains the leader"))) return false;
+    if (!isLeading() || (await prepare?.()) === false || !isLeading()) return false;
     this.#successor = successor;
-    this.#stop.resolve("hand over");
+    stop.resolve("hand over");
+    return true;
+  }
+
+  async #checkLog(consequence: string): Promise<boolean> {
+    if ((await this.#options.checkLog?.()) !== false) return true;
+    this.#options.onWarning(`The shared log is incomplete, and has not been repaired yet. ${consequence}`);
+    return false;
   }
 
   /**
@@ -150,8 +199,14 @@ export class Member {
     this.#restUntil = Infinity;
   }
 
-  async close(): Promise<void> {
+  /** `abortRequests` is called once the checkpoint store is no longer needed for a repair. */
+  async close(abortRequests?: () => void): Promise<void> {
     this.#isClosing = true;
+    if (this.#role === "leading")
+      await this.#checkLog(
+        "Keep this server's data directory, which may have the only copy of acknowledged work",
+      );
+    abortRequests?.();
     this.#stop.resolve("close");
     await this.#running;
   }
@@ -178,12 +233,14 @@ export class Member {
 
   /** Runs one cycle: opens the log, follows it, and leads until this server loses or gives up leadership. */
   async #live(): Promise<void> {
+    this.#hasCaughtUp = false;
     const known = this.#log?.end;
     const log = await this.#options.openLog();
     // Verify that the log still contains the last entry that this server read. If the log's backend lost entries, another
     // leader may have continued from an earlier position.
     if (known !== undefined) await log.continues(known.position, Buffer.from(known.mark, "latin1"));
     this.#log = log;
+    this.#openedAt ??= log.tail();
     const standby = await this.#options.openStandby(log);
     this.#become("following");
     this.#isFollowing = true;
@@ -205,25 +262,27 @@ export class Member {
    * or undefined if the member is closing.
    */
   async #follow(log: SharedLog, standby: Standby): Promise<SharedLog["end"] | undefined> {
-    const { clock, takeOverMs, node, whyUnfit } = this.#options;
-    let seenAt = clock.elapsed();
+    const { clock, node, whyUnfit } = this.#options;
+    let silence = this.#recordProgress(log);
     let failure: Error | undefined;
     void standby.failed.then((reason) => (failure = reason));
     while (!this.#isClosing) {
       if (failure !== undefined) throw new LogFailedError(failure.message, { cause: failure });
       try {
+        const readAt = clock.elapsed();
         const batches = await log.next();
-        this.#note(undefined);
         for (const [index, batch] of batches.entries()) {
           standby.follow(batch);
           if (index % APPLIED_PER_TURN === APPLIED_PER_TURN - 1) await this.#pause(0);
         }
         if (batches.length > 0) {
-          seenAt = clock.elapsed();
+          silence = this.#recordProgress(log);
+          this.#note(undefined);
           this.#become("following");
           if (this.state.leader !== undefined) this.#gaveWayAt = Number.NEGATIVE_INFINITY;
           // Keep reading without a pause while catching up. A small read means that this server has caught up.
-          if (batches.length >= APPLIED_PER_TURN) continue;
+          const bytes = batches.reduce((sum, { payload }) => sum + payload.length, 0);
+          if (batches.length >= APPLIED_PER_TURN || bytes >= FULL_READ_BYTES) continue;
           this.#started();
           await this.#pause(POLL_MS);
           continue;
@@ -234,21 +293,37 @@ export class Member {
         // still be running, because only one process can use the data directory.
         const isFree = end.kind === "end" || nodeOf(end.writer)?.name === node.name;
         const isForOther = end.writer.startsWith(SUCCESSOR) && end.writer !== SUCCESSOR + node.name;
-        const overdueMs = clock.elapsed() - seenAt - (isForOther ? SUCCESSOR_MS : isFree ? 0 : takeOverMs);
+        const timeoutMs = isForOther ? SUCCESSOR_MS : isFree ? 0 : await silence.timeoutMs(readAt);
+        this.#note(undefined);
+        const overdueMs = silence.ms - timeoutMs;
         const isDue = overdueMs >= UNFIT_MS || (overdueMs >= 0 && whyUnfit() === undefined);
         if (isDue && clock.elapsed() >= this.#restUntil && (await log.lead())) return end;
       } catch (error) {
         if (isLasting(error) || error instanceof LogTrimmedError) throw error;
         this.#note(error);
-        // If the log is unreachable, the leader probably cannot write heartbeats either, so reset the takeover timer.
-        seenAt = clock.elapsed();
+        silence.recordPause();
       }
       await this.#pause(POLL_MS);
     }
     return undefined;
   }
 
+  #recordProgress(log: SharedLog): LeaderSilence {
+    const { clock, takeOverMs, askLeader } = this.#options;
+    this.#progressAt = clock.elapsed();
+    return new LeaderSilence({
+      clock,
+      takeOverMs,
+      probe: () => log.probe(),
+      askLeader: async () => {
+        const { leader, epoch } = this.state;
+        return leader && (await askLeader?.(leader, epoch));
+      },
+    });
+  }
+
   #started(): void {
+    this.#hasCaughtUp = true;
     this.#hasStarted = true;
     this.#ready.resolve();
   }
@@ -306,7 +381,7 @@ export class Member {
     if (reason === undefined || !hasSuccessor()) return;
     this.#gaveWayAt = clock.elapsed();
     onWarning(`This server is handing over leadership because ${reason}`);
-    this.handOver();
+    void this.handOver();
   }
 
   #become(role: MemberState["role"]): void {

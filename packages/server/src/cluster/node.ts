@@ -25,3 +25,14 @@ export function nodeOf(writer: string): Node | undefined {
   if (name === undefined || host === undefined) return undefined;
   return { name, host, port: Number(port) };
 }
+
+/** Returns the server that was the leader after this entry, if any. */
+export function leaderOf({
+  kind,
+  writer,
+}: {
+  readonly kind: string;
+  readonly writer: string;
+}): Node | undefined {
+  return kind === "records" || kind === "begin" ? nodeOf(writer) : undefined;
+}

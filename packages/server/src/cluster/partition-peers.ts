@@ -23,6 +23,8 @@ export class PartitionPeers {
   /** The key of the connections between all processes of the installation. */
   readonly secret: Uint8Array;
   readonly client: PeerClient;
+  /** The reason why one of this server's processes is not ready, according to the supervisor. */
+  whyNotReady: string | undefined;
   readonly #clock: Clock;
   readonly #watches: readonly LeaderWatch[];
   #leading: (LeadingLinks & { readonly calls: ProcedureLink }) | undefined;

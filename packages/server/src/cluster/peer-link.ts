@@ -39,6 +39,9 @@ export const MISDIRECTED = 421;
 /** Names the partition that a request is meant for, because a port can be reused by another partition's process. */
 export const PARTITION_HEADER = "x-holdfast-to-partition";
 
+/** Names the server that a request is meant for, because a server on a copy of the log can reuse its address and has its key. */
+const SERVER_HEADER = "x-holdfast-to-server";
+
 /** `partition` is undefined if the server has only one. */
 export function isForPartition(headers: IncomingHttpHeaders, partition: number | undefined): boolean {
   return (headers[PARTITION_HEADER] ?? "") === String(partition ?? "");
@@ -57,11 +60,22 @@ export class PeerServer {
   }
 
   static async listen(
-    options: { readonly host: string; readonly port: number; readonly secret: Uint8Array },
+    options: {
+      readonly host: string;
+      readonly port: number;
+      readonly secret: Uint8Array;
+      readonly name?: string;
+    },
     handler: PeerHandler,
     onUpgrade?: UpgradeHandler,
   ): Promise<PeerServer> {
-    const { host, port, secret } = options;
+    const { host, port, secret, name } = options;
+    const isForOther = ({ headers }: IncomingMessage): boolean => {
+      // Older versions name no server.
+      const to = headers[SERVER_HEADER] ?? name;
+      delete headers[SERVER_HEADER];
+      return name !== undefined && to !== name;
+    };
     const server = createServer(
       {
         ...TLS,
@@ -72,14 +86,15 @@ export class PeerServer {
         requireHostHeader: false,
         maxHeaderSize: HEADER_BYTES_MAX,
       },
-      handler,
+      (req, res) => (isForOther(req) ? void res.writeHead(MISDIRECTED).end() : handler(req, res)),
     );
     server.maxHeadersCount = 0; // No limit.
     server.on("tlsClientError", (_error, socket) => socket.destroy());
     if (onUpgrade !== undefined) {
       server.on("upgrade", (req, socket: Socket, begun) => {
         socket.on("error", () => socket.destroy());
-        onUpgrade(req, socket, begun);
+        if (isForOther(req)) socket.destroy();
+        else onUpgrade(req, socket, begun);
       });
     }
     const made = new PeerServer(server);
@@ -119,8 +134,12 @@ export class PeerClient {
     });
   }
 
-  request({ host, port }: Pick<Node, "host" | "port">, options: RequestOptions): ClientRequest {
-    return request({ ...options, host, port, agent: this.#agent, maxHeaderSize: HEADER_BYTES_MAX });
+  request(
+    { name, host, port }: Node,
+    options: Omit<RequestOptions, "headers"> & { readonly headers?: OutgoingHttpHeaders },
+  ): ClientRequest {
+    const headers = { ...options.headers, [SERVER_HEADER]: name };
+    return request({ ...options, headers, host, port, agent: this.#agent, maxHeaderSize: HEADER_BYTES_MAX });
   }
 
   /** Requests an upgrade, over the node's local socket if it has one. Call `keep` before using the upgraded connection. */

@@ -238,6 +238,11 @@ export class Engine implements EngineAccess {
     this.#retention.start();
   }
 
+  /** See `Invoker.quiesce`. */
+  quiesce(ms: number): Promise<boolean> {
+    return this.#invoker.quiesce(ms);
+  }
+
   /** See `PartitionProcessor.beat`. */
   beat(): void {
     this.#processor.beat();

@@ -103,6 +103,7 @@ export class Invoker implements AttemptEffects {
   readonly #waitingForBudget = new DelayedAttempts();
   #areLossesPaused = false;
   #isDraining = false;
+  #isQuiescing = false;
   /** The limit rules as of the last `flush`. Used to detect that the rules have changed. */
   #limits: Tables["limits"] | undefined;
   #closed = false;
@@ -187,8 +188,7 @@ export class Invoker implements AttemptEffects {
     if (this.#closed) return;
     switch (effect.kind) {
       case "start-attempt":
-        if (this.#attempts.size >= this.#options.attemptsMax || this.#isResting(effect.id))
-          this.#waiting.add(effect);
+        if (!this.#hasRoom() || this.#isResting(effect.id)) this.#waiting.add(effect);
         else this.#start(effect);
         return;
       case "deliver":
@@ -507,15 +507,18 @@ export class Invoker implements AttemptEffects {
     if (this.#waiting.size > 0) this.#options.whenLeading(() => this.#startWaiting());
   }
 
+  #hasRoom(): boolean {
+    return this.#attempts.size < this.#options.attemptsMax && !this.#isQuiescing;
+  }
+
   #startWaiting(): void {
-    const hasRoom = (): boolean => this.#attempts.size < this.#options.attemptsMax;
+    const hasRoom = (): boolean => this.#hasRoom();
     for (const delayed of this.#waiting.take(hasRoom, (id) => this.#isResting(id)))
       this.#startDelayed(delayed);
   }
 
   #startWithinBudget(): void {
-    const hasRoom = (): boolean =>
-      this.#attempts.size < this.#options.attemptsMax && !this.#budget.isExhausted;
+    const hasRoom = (): boolean => this.#hasRoom() && !this.#budget.isExhausted;
     for (const delayed of this.#waitingForBudget.take(hasRoom)) this.#startDelayed(delayed);
   }
 
@@ -534,6 +537,35 @@ export class Invoker implements AttemptEffects {
   #isUndoing(id: string): boolean {
     const row = this.#options.tables.invocations.get(id);
     return row !== undefined && isUndoing(row);
+  }
+
+  /**
+   * Delays new attempts for up to `ms`, until no step is running. If it returns true, they stay delayed, and the caller must
+   * close the engine. Otherwise, work continues and no step was interrupted.
+   */
+  async quiesce(ms: number): Promise<boolean> {
+    const { clock } = this.#options;
+    const began = clock.elapsed();
+    const isInStep = (attempt: AttemptSession): boolean => this.#watch.isExecutingStep(attempt);
+    const attempts = (): AttemptSession[] => Array.from(this.#attempts.values());
+    if (attempts().some((attempt) => attempt.silentMs(began) >= ms && isInStep(attempt))) return false;
+    this.#isQuiescing = true;
+    const asked = new Set<AttemptSession>();
+    while (!this.#closed && clock.elapsed() - began < ms) {
+      // Other transports may report a step only after it has ended, so their attempts must end or suspend.
+      const busy = attempts().filter((attempt) => !attempt.handsOver || isInStep(attempt));
+      if (busy.length === 0) return true;
+      for (const attempt of busy) {
+        if (asked.has(attempt) || isInStep(attempt) || attempt.silentMs(clock.elapsed()) < DRAIN_SILENCE_MS)
+          continue;
+        asked.add(attempt);
+        attempt.session?.requestSuspend();
+      }
+      await new Promise<void>((resolve) => void clock.after(DRAIN_LOOK_MS, resolve));
+    }
+    this.#isQuiescing = false;
+    if (!this.#closed) this.#makeRoom();
+    return false;
   }
 
   /**

@@ -11,7 +11,8 @@ import type { Node } from "../cluster/node.ts";
 import type { PartitionLeader } from "../cluster/partition-peers.ts";
 import { isForPartition, MISDIRECTED, PARTITION_HEADER, type PeerHandler } from "../cluster/peer-link.ts";
 import { REPORT_HEADER, type Roster } from "../cluster/roster.ts";
-import type { PartitionCalls, Procedure } from "../engine/partition-calls.ts";
+import type { Engine } from "../engine/engine.ts";
+import type { Procedure } from "../engine/partition-calls.ts";
 import type { ServerLog } from "../logging/server-log.ts";
 import type { PartitionHost, SharedLogHost } from "./partition-host.ts";
 
@@ -21,6 +22,10 @@ const BALANCE_MS = 250;
 const STEADY_TAKE_OVERS = 2;
 /** After an operator's handover, a server gets no partitions for this long, unless it restarts. */
 const REST_MS = 10 * MINUTE;
+/** How long a move delays new attempts while it waits for running steps to end. */
+const QUIESCE_MS = 1_000;
+/** The delay after a postponed move doubles from the first value to the second. */
+const [POSTPONE_MS_MIN, POSTPONE_MS_MAX] = [2_000, MINUTE];
 const INFO_MS = 2_000;
 const INFO: Procedure<undefined, ClusterInfo> = { name: "cluster-info" };
 
@@ -41,7 +46,10 @@ export class ClusterPartition implements Disposable {
   readonly #move: SteadyMove;
   readonly #timer: NodeJS.Timeout;
   #restUntil = 0;
-  #calls: PartitionCalls | undefined;
+  #engine: Engine | undefined;
+  #moveAt = 0;
+  #postponeMs = POSTPONE_MS_MIN;
+  #whyBehind: string | undefined;
 
   /** Returns undefined if the server has one partition. */
   static of(
@@ -55,7 +63,10 @@ export class ClusterPartition implements Disposable {
     this.#parts = parts;
     this.number = parts.host.peers.placement.partition;
     this.#move = new SteadyMove(systemClock, STEADY_TAKE_OVERS * parts.takeOverMs);
-    this.#timer = setInterval(() => this.#balance(), BALANCE_MS).unref();
+    this.#timer = setInterval(() => {
+      this.#reportProgress();
+      void this.#balance();
+    }, BALANCE_MS).unref();
     parts.shared.onRest(() => this.#rest());
     parts.shared.tell({ kind: "address", node: parts.node });
   }
@@ -78,6 +89,7 @@ export class ClusterPartition implements Disposable {
     return { [PARTITION_HEADER]: String(this.number), [LEADERS_HEADER]: JSON.stringify(leaders) };
   }
 
+  /** Passes the reported leaders to the supervisor, which treats them as hints. */
   learn({ [LEADERS_HEADER]: text }: IncomingHttpHeaders): void {
     if (typeof text !== "string") return;
     const known = this.#leads();
@@ -100,13 +112,14 @@ export class ClusterPartition implements Disposable {
   }
 
   /** Call it when this process has become the leader. */
-  serve(calls: PartitionCalls | undefined, info: () => ClusterInfo): void {
-    this.#calls = calls;
-    calls?.serve(INFO, info);
+  serve(engine: Engine, info: () => ClusterInfo): void {
+    this.#engine = engine;
+    this.#postponeMs = POSTPONE_MS_MIN;
+    engine.partitions?.serve(INFO, info);
   }
 
   async partitions(): Promise<readonly ClusterPartitionInfo[]> {
-    const results = (await this.#calls?.callAll(INFO, undefined, { timeoutMs: INFO_MS })) ?? [];
+    const results = (await this.#engine?.partitions?.callAll(INFO, undefined, { timeoutMs: INFO_MS })) ?? [];
     return results.map((each, id) => ({
       id,
       ...(each.status === "fulfilled" ? each.value : { servers: [] }),
@@ -122,7 +135,7 @@ export class ClusterPartition implements Disposable {
     this.#restUntil = systemClock.elapsed() + REST_MS;
     const { member, roster } = this.#parts;
     // If all other servers are resting too, any of them takes over.
-    if (roster.hasSuccessor) member.handOver(this.#successor());
+    if (roster.hasSuccessor) void member.handOver(this.#successor());
   }
 
   #leads() {
@@ -140,13 +153,34 @@ export class ClusterPartition implements Disposable {
     return moves.get(this.number);
   }
 
-  #balance(): void {
+  /** The supervisor knows that a starting process is behind, so this reports only changes after the first catch-up. */
+  #reportProgress(): void {
+    const { member, shared } = this.#parts;
+    const reason = member.whyBehind();
+    if (!member.hasStarted || reason === this.#whyBehind) return;
+    this.#whyBehind = reason;
+    shared.tell({ kind: "behind", reason });
+  }
+
+  async #balance(): Promise<void> {
     const { member, node, log } = this.#parts;
     const isLeading = member.state.role === "leading" && this.#leads()[this.number]?.node.name === node.name;
     const to = this.#move.due(isLeading ? this.#successor() : undefined);
-    if (to === undefined) return;
-    log.write("info", "rebalancing", `Handing over to ${to}, to spread the leaders evenly`, { to });
-    member.handOver(to);
+    const engine = this.#engine;
+    if (to === undefined || engine === undefined || systemClock.elapsed() < this.#moveAt) return;
+    this.#moveAt = Infinity;
+    // An even spread is no reason to interrupt a step, but an operator's handover is.
+    if (await member.handOver(to, async () => this.#isResting || (await engine.quiesce(QUIESCE_MS)))) {
+      this.#moveAt = 0;
+      log.write("info", "rebalancing", `Handing over to ${to}, to spread the leaders evenly`, { to });
+      return;
+    }
+    if (this.#postponeMs === POSTPONE_MS_MIN)
+      log.write("info", "rebalancing", `The handover to ${to} is postponed until it interrupts no work`, {
+        to,
+      });
+    this.#moveAt = systemClock.elapsed() + this.#postponeMs;
+    this.#postponeMs = Math.min(2 * this.#postponeMs, POSTPONE_MS_MAX);
   }
 
   [Symbol.dispose](): void {

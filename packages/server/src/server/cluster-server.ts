@@ -22,6 +22,7 @@ import { iso } from "../base/shown-time.ts";
 import { checkpointOwner, verifyCheckpoint, type CheckpointStorage } from "../cluster/checkpoint-storage.ts";
 import { Fitness } from "../cluster/fitness.ts";
 import { forwarding, receiveForwarded } from "../cluster/forwarding.ts";
+import { checkBeforeHandover } from "../cluster/handover-check.ts";
 import { noteEntry, requireLastEntry } from "../cluster/last-entry.ts";
 import { LeaderWatch } from "../cluster/leader-watch.ts";
 import { receiveCalls } from "../cluster/linked-calls.ts";
@@ -31,6 +32,7 @@ import { Member, type Standby } from "../cluster/member.ts";
 import { outOfReach, writerOf, type Node } from "../cluster/node.ts";
 import type { PartitionPeers } from "../cluster/partition-peers.ts";
 import { PeerClient, PeerServer, type PeerHandler } from "../cluster/peer-link.ts";
+import { fetchPendingBytes, servePendingBytes } from "../cluster/pending-append.ts";
 import { openReplica, replicaDirectory } from "../cluster/replica.ts";
 import { keepReporting, receiveReports, Roster, unfitProblem, type Report } from "../cluster/roster.ts";
 import { defaultDueLimits, SharedCheckpoints } from "../cluster/shared-checkpoints.ts";
@@ -59,6 +61,7 @@ import { accessRules, adminHosts, serveEngine, type Handlers } from "./served-en
 import {
   agreedValues,
   agreeOnSecret,
+  fencingIdOf,
   joinUnpartitioned,
   openPatiently,
   partitionConflict,
@@ -204,7 +207,7 @@ class ClusterServer implements ClusterAccess {
     const forwarded = receiveForwarded((source) => holder.server?.handlerFor(source), onDefect, number);
     const calls = receiveCalls(() => holder.server?.handlerFor("ingress"), onDefect, number);
     const listener = await PeerServer.listen(
-      { host, port: values["cluster.port"], secret: peers?.secret ?? secret },
+      { host, port: values["cluster.port"], secret: peers?.secret ?? secret, name: directory.name },
       (req, res) =>
         holder.server === undefined ? res.destroy() : holder.server.#requests(forwarded)(req, res),
       peers?.upgrades(calls) ?? calls,
@@ -212,15 +215,14 @@ class ClusterServer implements ClusterAccess {
     opened.defer(() => listener.close());
     const client = opened.adopt(new PeerClient(peers?.secret ?? secret), (part) => part.close());
     const node = { name: directory.name, host, port: listener.port };
-    const made = new ClusterServer({ ...parts, logId, agreed }, node);
+    const made = new ClusterServer({ ...parts, logId, agreed }, node, client);
     holder.server = made;
     opened.defer(() => made.#spans?.close());
     opened.defer(() => made.#processMeter.close());
     opened.defer(() => made.#fitness.close());
     opened.use(made.partition);
     made.#forward(client);
-    opened.defer(() => made.#member.close());
-    opened.defer(() => made.#closing.abort());
+    opened.defer(() => made.#member.close(() => made.#closing.abort()));
     const stopReporting = keepReporting({
       node,
       version: packageJson.version,
@@ -254,7 +256,7 @@ class ClusterServer implements ClusterAccess {
     return made;
   }
 
-  private constructor(parts: Parts & Agreed, node: Node) {
+  private constructor(parts: Parts & Agreed, node: Node, client: PeerClient) {
     this.#parts = parts;
     this.#node = node;
     const { prepared, entries, options } = parts;
@@ -302,9 +304,12 @@ class ClusterServer implements ClusterAccess {
       takeOverMs,
       whyUnfit: () => this.#fitness.whyUnfit(),
       hasSuccessor: () => this.roster.hasSuccessor,
+      askLeader: (leader, epoch) => fetchPendingBytes(client, leader, epoch),
+      checkLog: () => this.#checkLog(),
       onRole: (state) => {
         this.#watch.update(state);
-        options.partition?.onLeader({ leader: state.leader, epoch: state.epoch });
+        if (this.#member.hasSeenAppend)
+          options.partition?.onLeader({ leader: state.leader, epoch: state.epoch });
         writeRole(state);
       },
       onWarning: log.warn,
@@ -313,7 +318,7 @@ class ClusterServer implements ClusterAccess {
     const isFit = (): boolean => this.#fitness.whyUnfit() === undefined;
     const own = { node, member: this.#member, roster: this.roster, isFit, takeOverMs, log };
     this.partition = ClusterPartition.of(options.partition, own);
-    parts.listeners.engine = { health: () => healthOf(this.#member.state, this.#engine, this.#silent) };
+    parts.listeners.engine = { health: () => healthOf(this.#member, this.#engine, this.#silent) };
   }
 
   /**
@@ -344,7 +349,7 @@ class ClusterServer implements ClusterAccess {
   }
 
   #requests(forwarded: PeerHandler): PeerHandler {
-    const others = receiveReports(this.roster, forwarded);
+    const others = servePendingBytes(this.#member.log, receiveReports(this.roster, forwarded));
     const { partition } = this;
     if (partition === undefined) return others;
     const measure = async (): Promise<readonly Sample[]> =>
@@ -485,7 +490,7 @@ class ClusterServer implements ClusterAccess {
         log,
         store,
         completions: this.#completions,
-        sharedLogId: this.#parts.logId,
+        sharedLogId: fencingIdOf(this.#parts.logId, this.#parts.entries),
         directory: directory.path,
         spans: this.#spans,
         serverLog,
@@ -501,7 +506,7 @@ class ClusterServer implements ClusterAccess {
       serve: async () => {
         const handlers = await this.#serve(engine, store, end);
         end.defer(this.#keepCheckpoints(engine, log));
-        this.partition?.serve(engine.partitions, () => this.info());
+        this.partition?.serve(engine, () => this.info());
         this.#serving = handlers;
         this.#receive(handlers);
       },
@@ -543,6 +548,17 @@ class ClusterServer implements ClusterAccess {
     return this.#checkpoints.keep(subject, this.#repair);
   }
 
+  async #checkLog(): Promise<boolean> {
+    const repair = this.#repair;
+    const { log } = this.#member;
+    if (repair === undefined || log === undefined) return true;
+    const { progress } = this.engine;
+    repair.expireCheck();
+    return checkBeforeHandover(systemClock, repair, () =>
+      repair.check(progress, () => this.#checkpoints.findNewest(log)),
+    );
+  }
+
   info(): ClusterInfo {
     const { epoch, position, since } = this.#member.state;
     const { name, host, port } = this.#node;
@@ -560,7 +576,7 @@ class ClusterServer implements ClusterAccess {
   }
 
   handOver(): void {
-    if (this.partition === undefined) this.#member.handOver();
+    if (this.partition === undefined) void this.#member.handOver();
     else this.partition.handOverAll();
   }
 

@@ -102,7 +102,7 @@ export class Listeners implements ServerState {
     const [leaderless] = this.#peers?.leaderless ?? [];
     return (
       this.engine.health().refusal ??
-      (leaderless === undefined ? undefined : `partition ${leaderless} is unavailable`)
+      (leaderless === undefined ? this.#peers?.whyNotReady : `partition ${leaderless} is unavailable`)
     );
   }
 

@@ -27,6 +27,8 @@ export type Notice =
   | { readonly kind: "address"; readonly node: Node }
   /** Another server has named the leader of a partition. */
   | ({ readonly kind: "heard"; readonly partition: number } & PartitionLeader)
+  /** The result of `Member.whyBehind` has changed. */
+  | { readonly kind: "behind"; readonly reason: string | undefined }
   /** The leader of this partition has stopped responding. */
   | { readonly kind: "silent" }
   /** An operator has asked this server to hand over its partitions. */

@@ -87,6 +87,14 @@ export async function agreedValues(
   return identity === undefined ? values : values.set(IDENTITY, identity);
 }
 
+/**
+ * Returns the ID under which handlers compare the epochs of leaders. A copy of a log has the same `logId`, and soon a higher
+ * epoch, which must not fence the leader of the original.
+ */
+export function fencingIdOf(logId: string, { location }: EntryStore): string {
+  return idOf(Buffer.from(`${logId} ${location}`));
+}
+
 function idOf(secret: Uint8Array): string {
   return hash("sha256", secret).slice(0, 16);
 }

@@ -78,6 +78,9 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
         return void siblings.set(message.partition, message.node);
       case "silent":
         return peers?.watchOf(message.partition).interrupt();
+      case "readiness":
+        if (peers !== undefined) peers.whyNotReady = message.reason;
+        return;
       case "rest":
         return rest?.();
       case "ping":

@@ -4,6 +4,7 @@ import type { Clock } from "../base/clock.ts";
 
 const PING_MS = 1_000;
 export const MISSED_PINGS_MAX = 15;
+const LATE_PINGS = 5;
 
 /** Counts pings and not elapsed time, so that a pause of the supervisor or of the whole machine counts as only one ping. */
 export class PingWatch {
@@ -17,6 +18,11 @@ export class PingWatch {
       this.#cancel = clock.after(PING_MS, tick);
     };
     this.#cancel = clock.after(PING_MS, tick);
+  }
+
+  /** True if the process has not responded for several seconds. */
+  get isLate(): boolean {
+    return this.#missed > LATE_PINGS;
   }
 
   onResponse(): void {

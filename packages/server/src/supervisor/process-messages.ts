@@ -30,6 +30,8 @@ export type ToProcess =
   | { readonly kind: "address"; readonly partition: number; readonly node: Node }
   | { readonly kind: "silent"; readonly partition: number }
   | { readonly kind: "rest" }
+  /** `reason` is undefined if all processes are ready. */
+  | { readonly kind: "readiness"; readonly reason: string | undefined }
   /** The process responds with `pong`. */
   | { readonly kind: "ping" }
   | { readonly kind: "stop" };

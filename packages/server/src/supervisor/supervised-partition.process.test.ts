@@ -31,6 +31,7 @@ async function supervise(t, first: string) {
     onLog: starting.resolve,
     onLoaded() {},
     onLeader() {},
+    onReadiness() {},
     onFree() {},
   });
   partition.started.catch(() => {});
@@ -62,4 +63,13 @@ it("does not kill a starting process that is too busy to respond", options, asyn
     await sleep(5);
   }
   assert.deepEqual([events, isRunning(pid)], [[], true]);
+});
+
+it("a process is not ready while it is behind or does not respond", options, async (t) => {
+  const code = `process.send({ kind: "ready" }); process.send({ kind: "notice", notice: { kind: "behind", reason: "stuck" } })`;
+  const { partition, tick } = await supervise(t, code);
+  await until(() => partition.whyNotReady === "stuck");
+  for (let count = 1; count < MISSED_PINGS_MAX; count++) tick();
+  assert.equal(partition.whyNotReady, "its process is not responding");
+  await until(() => partition.whyNotReady === "stuck");
 });

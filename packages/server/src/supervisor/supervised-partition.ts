@@ -19,6 +19,8 @@ import type { FromProcess, Port, ProcessFailure, StartMessage, ToProcess } from 
 /** The delay before a restart doubles from the first value to the second, until a process has run for the third, in ms. */
 const [RESTART_MS_MIN, RESTART_MS_MAX, STABLE_MS] = [50, 10_000, 60_000];
 
+const LOADING = "it is loading its data";
+
 /** The command that calls `runPartitionProcess`. */
 export type PartitionProgram = { readonly file: string; readonly args: readonly string[] };
 
@@ -30,6 +32,8 @@ export type SupervisedParts = {
   /** Called when the process needs the leaders of all partitions. */
   readonly onLoaded: () => void;
   readonly onLeader: () => void;
+  /** Called when `whyNotReady` has changed. */
+  readonly onReadiness: () => void;
   readonly onNotice: (notice: Notice) => void;
   /** Called instead of a restart if the shared log has moved to a directory. */
   readonly onMoved: (error: PartitionStartError) => void;
@@ -44,6 +48,9 @@ export class SupervisedPartition {
   leader: PartitionLeader = { leader: undefined, epoch: 0 };
   /** The address of the process, if its log is shared. */
   address: Node | undefined;
+  /** The reason why the process is not ready, as a sentence fragment. */
+  whyNotReady: string | undefined = LOADING;
+  #whyBehind: string | undefined;
   readonly #parts: SupervisedParts;
   readonly #starting = Promise.withResolvers<Recovery>();
   #child: ChildProcess | undefined;
@@ -141,6 +148,7 @@ export class SupervisedPartition {
     const ping = (): void => {
       if (!this.isReady && isActive()) this.#pings?.onResponse();
       this.tell({ kind: "ping" });
+      this.#updateReadiness();
     };
     this.#pings = new PingWatch(systemClock, ping, () => this.#killUnresponsive());
     child.on("message", (message: FromProcess) => {
@@ -170,20 +178,32 @@ export class SupervisedPartition {
         this.#pings?.onResponse();
         if (this.#hasBeenReady) this.#write("info", "partition-restarted", "is ready again");
         this.#hasBeenReady = true;
+        this.#updateReadiness();
         this.#starting.resolve(message.recovery);
         return parts.onFree();
       case "accepted":
         this.#endHandover?.(true);
         return parts.onFree();
       case "pong":
-        return this.#pings?.onResponse();
+        this.#pings?.onResponse();
+        return this.#updateReadiness();
       case "leader":
         return this.learn(message);
       case "notice":
-        return parts.onNotice(message.notice);
+        if (message.notice.kind !== "behind") return parts.onNotice(message.notice);
+        this.#whyBehind = message.notice.reason;
+        return this.#updateReadiness();
       case "log":
         return parts.onLog(message.line);
     }
+  }
+
+  #updateReadiness(): void {
+    const problem = this.#pings?.isLate === true ? "its process is not responding" : this.#whyBehind;
+    const reason = this.isReady ? problem : LOADING;
+    if (reason === this.whyNotReady) return;
+    this.whyNotReady = reason;
+    this.#parts.onReadiness();
   }
 
   #killUnresponsive(): void {
@@ -197,6 +217,8 @@ export class SupervisedPartition {
     this.#pings?.close();
     this.#child = undefined;
     this.#phase = "spawned";
+    this.#whyBehind = undefined;
+    this.#updateReadiness();
     if (this.isLeading) this.leader = { ...this.leader, leader: undefined };
     this.#endHandover?.(false);
     if (this.#isStopping || !(this.#hasBeenReady || this.#isUnresponsive))

@@ -21,7 +21,9 @@ import type { Notice } from "../server/partition-host.ts";
 import { closeServer, type RunningServer, type ServerOptions } from "../server/running-server.ts";
 import { accessRules, adminHosts } from "../server/served-engine.ts";
 import { prepare, sinkOf } from "../server/server.ts";
+import { openEntries } from "../server/shared-log-system.ts";
 import { openInstallation } from "./installation.ts";
+import { LeaderHints } from "./leader-hints.ts";
 import type { Port, ToProcess } from "./process-messages.ts";
 import { SharedPort } from "./shared-port.ts";
 import { SupervisedPartition, type PartitionProgram, type SupervisedParts } from "./supervised-partition.ts";
@@ -69,6 +71,7 @@ export async function startSupervisor({
     write,
     onMoved,
     partitions,
+    hints: new Map<number, LeaderHints>(),
     coordinator,
     ports: [admin, ingress],
   };
@@ -111,6 +114,7 @@ export async function startSupervisor({
 type Server = Pick<SupervisedParts, "program" | "log" | "onMoved"> & {
   readonly write: (line: LogLine) => void;
   readonly partitions: readonly SupervisedPartition[];
+  readonly hints: Map<number, LeaderHints>;
   readonly coordinator: LeaderWatch;
   readonly ports: readonly SharedPort[];
 };
@@ -128,7 +132,9 @@ function supervise(start: SupervisedParts["start"], server: Server): SupervisedP
     onLog: (line) => {
       if (!SERVER_EVENTS.has(line.kind)) server.write(ofPartition(line, number));
     },
+    onReadiness: () => shareReadiness(partitions),
     onLoaded: () => {
+      shareReadiness(partitions);
       for (const { number: other, leader, address } of partitions) {
         partition.tell({ kind: "leader", partition: other, ...leader });
         if (address !== undefined) partition.tell({ kind: "address", partition: other, node: address });
@@ -142,15 +148,25 @@ function supervise(start: SupervisedParts["start"], server: Server): SupervisedP
       for (const port of server.ports) port.distribute();
     },
   });
+  const hints = new LeaderHints({
+    clock: systemClock,
+    openLog: () => openEntries(start.config.values["log.url"], number),
+    knownEpoch: () => partition.leader.epoch,
+    onConfirmed: (leader) => partition.learn(leader),
+  });
+  server.hints.set(number, hints);
   return partition;
 }
 
-function relay(notice: Notice, from: SupervisedPartition, { partitions, coordinator }: Server): void {
-  if (notice.kind === "heard") {
-    const subject = partitions[notice.partition];
-    if (subject !== undefined && notice.epoch > subject.leader.epoch) subject.learn(notice);
-    return;
-  }
+/** Any process can receive a probe, so each one must know whether all are ready. */
+function shareReadiness(partitions: readonly SupervisedPartition[]): void {
+  const first = partitions.find(({ whyNotReady }) => whyNotReady !== undefined);
+  const reason = first && `partition ${first.number} is not ready: ${first.whyNotReady}`;
+  for (const each of partitions) each.tell({ kind: "readiness", reason });
+}
+
+function relay(notice: Notice, from: SupervisedPartition, { partitions, hints, coordinator }: Server): void {
+  if (notice.kind === "heard") return void hints.get(notice.partition)?.check(notice);
   if (notice.kind === "address") from.address = notice.node;
   if (notice.kind === "silent" && from.number === COORDINATOR) coordinator.interrupt();
   for (const other of partitions) other.tell({ ...notice, partition: from.number } as ToProcess);

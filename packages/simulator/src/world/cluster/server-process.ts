@@ -191,7 +191,7 @@ export class ServerProcess {
   }
 
   handOver(): void {
-    this.#member.handOver();
+    void this.#member.handOver();
   }
 
   async #openStandby(log: SharedLog): Promise<Standby> {

@@ -1,0 +1,24 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared";
+
+import { LeaderHints } from "./leader-hints.ts";
+
+it("a reported leader counts only if the log names it, and its address comes from the log", async () => {
+  const store = new MemoryEntries(new EntryMemory());
+  await (await SharedLog.open({ store, writer: "live 10.0.0.1:1", edition: 1 })).lead();
+  const confirmed = [];
+  const hints = new LeaderHints({
+    clock: { after: (_ms, wake) => wake() },
+    openLog: async () => store,
+    knownEpoch: () => 0,
+    onConfirmed: (leader) => confirmed.push(leader),
+  });
+  const hint = (name, epoch) => hints.check({ leader: { name, host: "10.0.0.2", port: 2 }, epoch });
+  await hint("copy", 1);
+  await hint("live", 2);
+  assert.deepEqual(confirmed, []);
+  await hint("live", 1);
+  assert.deepEqual(confirmed, [{ leader: { name: "live", host: "10.0.0.1", port: 1 }, epoch: 1 }]);
+});
