@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { build, type BuildOptions, type Message, type Plugin } from "esbuild";
 
 import { ROOT } from "../source-files.ts";
+import { defineBuildId } from "./build-id.mjs";
 import { bundlePage, CONSOLE, embedConsole } from "./console.mjs";
 import { embedThreads } from "./embed-threads.mjs";
 import { LICENSES_FILE, licensesOf } from "./licenses.mjs";
@@ -28,6 +29,7 @@ export async function bundleProgram(): Promise<string> {
   const { metafile, outputFiles, warnings } = await build({
     ...OPTIONS,
     entryPoints: [MAIN],
+    define: defineBuildId(ROOT),
     bundle: true,
     // Node 24 runs embedded programs as CommonJS only.
     format: "cjs",

@@ -11,6 +11,7 @@ import { dirname, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import { fingerprint, INPUTS_FILE } from "../../packages/cli/bin/current-build.mjs";
+import { defineBuildId } from "./build-id.mjs";
 import { commonJsEntry, LOADER_FILE } from "./commonjs-entry.mjs";
 import { COMPILER_FILE, minifiedCompiler } from "./compiler.mjs";
 import { bundlePage, CONSOLE, DASHBOARD, embedConsole } from "./console.mjs";
@@ -129,6 +130,7 @@ async function compile(build) {
     absWorkingDir: root,
     // The oldest Node that can run handlers. The newer APIs that it lacks are polyfilled.
     target: "node20.11",
+    define: defineBuildId(root),
     inject: [`${HERE}/older-node.mjs`],
     alias: { "node:sqlite": join(root, HERE, "sqlite.mjs"), "node:sea": join(root, HERE, "sea.mjs") },
     // Dependencies of workspaces alone are bundled. Users install the drivers for shared logs and outboxes if they need

@@ -161,6 +161,7 @@ if (postgresPrograms() === undefined) {
       await until(async () => (await clusterOf(servers[0])).servers.length === 3);
       const { code, stdout } = await operate();
       assert.equal(code, 0);
+      assert.match(stdout, /leading .*\d\+\w+ .*\n.*following .*\d\+\w+ /);
       assert.match(stdout, /^NAME +ROLE +SINCE +BEHIND +VERSION +ADDRESS\n\S+ +leading .*\n\S+ +following /);
     });
 

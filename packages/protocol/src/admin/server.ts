@@ -120,6 +120,8 @@ export type ClusterServerInfo = {
   /** The number of entries that the server has not read yet. */
   readonly behind: number;
   readonly version: string;
+  /** Distinguishes programs with the same version. Older servers omit it. */
+  readonly build?: string;
   /**
    * The reason why the server is a poor choice as leader, as a sentence fragment. Such a server leads only if no other
    * server can.

@@ -37,6 +37,8 @@ export type Report = {
   /** "host:port" */
   readonly address: string;
   readonly version: string;
+  /** Older versions omit it. */
+  readonly build?: string;
   /** The time at which the server became a follower, in epoch milliseconds. */
   readonly since: number;
   /** The position up to which the server has read the log. */

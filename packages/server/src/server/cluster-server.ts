@@ -16,6 +16,7 @@ import { SAMPLES } from "../admin/partitions/server-status.ts";
 import type { Problem } from "../admin/problems.ts";
 import { backupFiles } from "../backup/backup-place.ts";
 import { backUp, paced } from "../backup/engine-backup.ts";
+import { BUILD_ID } from "../base/build-id.ts";
 import { systemClock } from "../base/clock.ts";
 import { diskSpace } from "../base/disk-use.ts";
 import { iso } from "../base/shown-time.ts";
@@ -368,6 +369,7 @@ class ClusterServer implements ClusterAccess {
       since,
       position,
       now: systemClock.now(),
+      build: BUILD_ID,
       ...(this.partition?.isCandidate === true ? { isCandidate: true } : {}),
       ...(unfit === undefined ? {} : { unfit }),
       ...(disk !== undefined && isNearlyFull(disk) ? { lastFreeBytes: disk.freeBytes } : {}),
@@ -564,7 +566,16 @@ class ClusterServer implements ClusterAccess {
     const { name, host, port } = this.#node;
     const { version } = packageJson;
     const address = `${host}:${port}`;
-    const own = { name, address, role: "leading", since: iso(since), position, behind: 0, version } as const;
+    const own = {
+      name,
+      address,
+      role: "leading",
+      since: iso(since),
+      position,
+      behind: 0,
+      version,
+      build: BUILD_ID,
+    } as const;
     const others = this.roster.present.map((follower) => ({
       ...follower,
       role: "following" as const,

@@ -1,4 +1,9 @@
-import { shownLine, type ClusterInfo, type ClusterPartitionInfo } from "@holdfast/protocol";
+import {
+  shownLine,
+  type ClusterInfo,
+  type ClusterPartitionInfo,
+  type ClusterServerInfo,
+} from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import type { Output } from "../../output/output.ts";
@@ -26,6 +31,10 @@ export const list: Command = defineCommand({
   },
 });
 
+function versionOf({ version, build }: ClusterServerInfo): string {
+  return build === undefined ? version : `${version}+${build}`;
+}
+
 function showPartitions(partitions: readonly ClusterPartitionInfo[], out: Output): void {
   out.list(partitions, [
     ["PARTITION", ({ id }) => id, "right"],
@@ -41,6 +50,15 @@ function showPartitions(partitions: readonly ClusterPartitionInfo[], out: Output
           .join(", "),
     ],
   ]);
+  const byName = new Map(partitions.flatMap(({ servers }) => servers).map((server) => [server.name, server]));
+  out.print();
+  out.list(
+    [...byName.values()],
+    [
+      ["SERVER", ({ name }) => name],
+      ["VERSION", versionOf],
+    ],
+  );
   for (const { id, servers } of partitions) {
     for (const { name, unfit } of servers)
       if (unfit !== undefined) out.note(shownLine(`${name} is unfit to lead partition ${id}: ${unfit}.`));
@@ -55,7 +73,7 @@ function show({ servers, epoch, position, checkpointPosition }: ClusterInfo, out
     ["ROLE", ({ role }) => (role === "leading" ? { text: role, style: "green" } : role)],
     ["SINCE", ({ since }) => relativeTime(since, out.now)],
     ["BEHIND", ({ behind }) => behind, "right"],
-    ["VERSION", ({ version }) => version],
+    ["VERSION", versionOf],
     ["ADDRESS", ({ address }) => address],
   ]);
   out.print();
