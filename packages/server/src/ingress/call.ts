@@ -44,9 +44,16 @@ import {
 } from "./invoke-record.ts";
 import { refusalOf, sendResult } from "./outcome.ts";
 import { forwardCall } from "./partition-routing.ts";
-import { findEarlierAttempt, repetitionOf, sendUnknownOutcome, type Repetition } from "./repeated-calls.ts";
+import {
+  callRetention,
+  findEarlierAttempt,
+  repetitionOf,
+  sendUnknownOutcome,
+  type Repetition,
+} from "./repeated-calls.ts";
 import { checkRule, outputTypeOf, type OutputType } from "./restate-rules.ts";
 import { flowOfRequest } from "./scopes.ts";
+import { recordRetention } from "./short-retention.ts";
 import type { StreamReaders } from "./stream-readers.ts";
 import type { WaitingRequests } from "./waiting.ts";
 import { admitDelivery, recordAcceptance, recordRejection } from "./webhook-admission.ts";
@@ -116,6 +123,7 @@ export function handleCall(
         principal: caller.principal,
         forwarded: req.forwarded,
       });
+      if (req.forwarded !== undefined) recordRetention(engine, callRetention(engine.tables, record));
       propose(context, res, address, isDelivery ? joinRedelivery(engine, record) : record, repetition);
       // The record contains a copy.
       releaseBody(req, body);

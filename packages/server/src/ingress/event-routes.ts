@@ -14,7 +14,8 @@ import { requireBackend } from "./backends.ts";
 import type { IngressContext } from "./call.ts";
 import { forwardTo } from "./partition-routing.ts";
 import { readQuery } from "./query-parameters.ts";
-import { mayHaveExpiredEvents, repetitionOf, sendUnknownOutcome } from "./repeated-calls.ts";
+import { eventRetention, mayHaveExpiredEvents, repetitionOf, sendUnknownOutcome } from "./repeated-calls.ts";
+import { recordRetention } from "./short-retention.ts";
 
 /** The content type of a payload that only the handlers' codec can read. */
 const BYTES = "application/octet-stream";
@@ -32,6 +33,7 @@ export function handleEvents(
   const repetition = repetitionOf(engine, req);
   if (repetition !== undefined && mayHaveExpiredEvents(engine, repetition))
     return sendUnknownOutcome(res, context.onDefect);
+  if (req.forwarded !== undefined) recordRetention(engine, eventRetention(engine.tables));
   const { bodyBytesMax, budget, jsonDepthMax: depthMax } = settings;
   const contentType = req.headers["content-type"];
   const refuse = (error: unknown): void => sendError(res, error, "ingress", context.onDefect);

@@ -8,21 +8,24 @@ import {
   objectKeyOf,
   placeOf,
   runOf,
+  streamKey,
   type Invocation,
   type PlacedCall,
   type Tables,
 } from "@holdfast/engine";
-import { HoldfastError, IngressHeader, MINUTE } from "@holdfast/protocol";
+import { HoldfastError, IngressHeader, MINUTE, type StreamName } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
 import type { Forwarded, HttpRequest, HttpResponse } from "../http/exchange.ts";
 import { sendError } from "../http/response.ts";
+import { removedUpTo } from "../partition/early-removals.ts";
 import type { InvokeRecord } from "./invoke-record.ts";
 import { requireRun, type PromiseAddress } from "./promises.ts";
+import { mayHaveExpired, type Retention } from "./short-retention.ts";
 
 /** Added to the age of a request. It covers the time in transit and in queues, and the clock difference between leaders. */
 const MARGIN_MS = MINUTE;
-/** The disk budget can remove an invocation without a key early, so its retention period counts only up to this value. */
+/** Limits the retention period of an invocation without a key, because older leaders did not record early removals. */
 const RETENTION_MS_MAX = 5 * MINUTE;
 
 /** Returns the earliest time at which an attempt of the request may have been accepted. Call this when the request arrives. */
@@ -50,7 +53,8 @@ export function findEarlierAttempt(
 ): Readonly<Invocation> | "unknown" | undefined {
   const { tables } = engine;
   const row = tables.invocations.get(record.id);
-  if (row !== undefined && record.idempotencyKey === undefined && record.target.kind !== "run") return row;
+  const hasKey = record.idempotencyKey !== undefined || record.target.kind === "run";
+  if (row !== undefined && !hasKey) return row;
   // An invocation with a key can belong to another request. The state machine then reports a conflict, or reuses a free key.
   const holder = row ?? (record.target.kind === "run" ? runOf(tables, record.target) : undefined);
   // If an earlier attempt was cancelled or superseded before it started, reusing its key would undo that. An
@@ -60,7 +64,9 @@ export function findEarlierAttempt(
   if (holder !== undefined) return row?.inputHash === record.inputHash ? row : undefined;
   if (mayHaveMoved(tables, since, { ...record.target, idempotencyKey: record.idempotencyKey }))
     return findMoved(engine, requestId, record) ?? "unknown";
-  return engine.now() - since < retentionOf(tables, record) ? undefined : "unknown";
+  if (removedUpTo(tables, "purge") >= since || (!hasKey && removedUpTo(tables, "budget") >= since))
+    return "unknown";
+  return mayHaveExpired(engine, callRetention(tables, record), since) ? "unknown" : undefined;
 }
 
 /** Returns true if a rule that determines the call's partition and ID may have changed since the request was first sent. */
@@ -86,8 +92,22 @@ function findMoved(
 
 /** Returns true if an earlier attempt may have sent events whose IDs have expired. */
 export function mayHaveExpiredEvents(engine: EngineAccess, { since }: Repetition): boolean {
-  const { eventRetentionMs = Infinity } = engine.tables.settings;
-  return engine.now() - since >= eventRetentionMs;
+  return mayHaveExpired(engine, eventRetention(engine.tables), since);
+}
+
+export function eventRetention({ settings }: Tables): Retention {
+  return { subject: "events", ms: settings.eventRetentionMs ?? Infinity };
+}
+
+/** Returns true if a writer of the stream may have started after an earlier attempt cancelled the other writers. */
+export function mayHaveNewWriters(
+  { tables }: EngineAccess,
+  { since }: Repetition,
+  stream: StreamName,
+): boolean {
+  for (const id of tables.sequences.streams.get(streamKey(stream))?.writers.keys() ?? [])
+    if ((tables.invocations.get(id)?.createdAt ?? Infinity) >= since) return true;
+  return false;
 }
 
 /**
@@ -103,10 +123,16 @@ export function mayHaveExpiredPromise(
   if (tables.objects.get(objectKeyOf(promise))?.promises.get(promise.name)?.result !== undefined)
     return false;
   if ((runOf(tables, promise)?.createdAt ?? Infinity) < since) return false;
-  const row = tables.service(promise.service);
-  if (row === undefined) return false;
-  const settings = tables.handlerSettings(row.deployment, promise.service, requireRun(row).name);
-  return engine.now() - since >= settings.workflowRetentionMs;
+  return (
+    removedUpTo(tables, "purge") >= since ||
+    mayHaveExpired(engine, workflowRetention(tables, promise.service), since)
+  );
+}
+
+export function workflowRetention(tables: Tables, service: string): Retention {
+  const row = tables.service(service);
+  const settings = row && tables.handlerSettings(row.deployment, service, requireRun(row).name);
+  return { subject: `workflow/${service}`, ms: settings?.workflowRetentionMs ?? Infinity };
 }
 
 /** Responds with an `outcome-unknown` error that forwarding servers and clients do not retry. */
@@ -120,10 +146,14 @@ export function sendUnknownOutcome(res: HttpResponse, onDefect: (error: unknown)
 }
 
 /** Returns the minimum time for which the call's invocation is retained after it completes. */
-function retentionOf(tables: Tables, { target, idempotencyKey }: InvokeRecord): number {
+export function callRetention(tables: Tables, { target, idempotencyKey }: InvokeRecord): Retention {
   const { service, handler, kind } = target;
   const settings = tables.handlerSettings(tables.service(service)?.deployment, service, handler);
-  if (kind === "run") return settings.workflowRetentionMs;
-  if (idempotencyKey !== undefined) return settings.idempotencyRetentionMs;
-  return Math.min(settings.journalRetentionMs, RETENTION_MS_MAX);
+  if (kind === "run") return { subject: `workflow/${service}`, ms: settings.workflowRetentionMs };
+  if (idempotencyKey !== undefined)
+    return { subject: `idempotency/${service}/${handler}`, ms: settings.idempotencyRetentionMs };
+  return {
+    subject: `journal/${service}/${handler}`,
+    ms: Math.min(settings.journalRetentionMs, RETENTION_MS_MAX),
+  };
 }

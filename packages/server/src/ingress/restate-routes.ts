@@ -15,8 +15,14 @@ import { handleCall, hidesPrivate, type IngressContext } from "./call.ts";
 import { handleEvents } from "./event-routes.ts";
 import { forwardById, forwardByKey } from "./partition-routing.ts";
 import { peekPromise, requirePromise, settlePromise, type PromiseContext, type Verb } from "./promises.ts";
-import { mayHaveExpiredPromise, repetitionOf, sendUnknownOutcome } from "./repeated-calls.ts";
+import {
+  mayHaveExpiredPromise,
+  repetitionOf,
+  sendUnknownOutcome,
+  workflowRetention,
+} from "./repeated-calls.ts";
 import { requireFlow } from "./scopes.ts";
+import { recordRetention } from "./short-retention.ts";
 import { handleStream } from "./stream-routes.ts";
 import {
   soughtById,
@@ -214,6 +220,8 @@ function handlePromise(exchange: Exchange, path: readonly string[]): void {
   requireMethod(req, "POST");
   const certain = requirePromise(context, address, access);
   const repetition = repetitionOf(context.engine, req);
+  if (req.forwarded !== undefined)
+    recordRetention(context.engine, workflowRetention(context.engine.tables, address.service));
   const intercept = (): boolean => {
     if (repetition === undefined || !mayHaveExpiredPromise(context.engine, repetition, address)) return false;
     sendUnknownOutcome(res, context.onDefect);

@@ -19,6 +19,7 @@ import { requireBackend } from "./backends.ts";
 import type { IngressContext } from "./call.ts";
 import { forwardTo } from "./partition-routing.ts";
 import { readQuery } from "./query-parameters.ts";
+import { mayHaveNewWriters, repetitionOf, sendUnknownOutcome } from "./repeated-calls.ts";
 
 const STREAM_PATH = /^\/+restate\/(?:scope\/[^/?]+\/)?streams\/[^?]*(?:\?(.*))?$/;
 const BEARER = /^bearer +(\S+)$/i;
@@ -65,6 +66,10 @@ export async function handleStream(
   } else if (verb === "cancel") {
     const grant = grantOf(context, stream, token);
     const { invocation } = readQuery(query, { invocation: true, token: true });
+    const cancelsAll = grant.mayCancel && grantedInvocation(grant, invocation) === undefined;
+    const repetition = cancelsAll ? repetitionOf(context.engine, req) : undefined;
+    if (repetition !== undefined && mayHaveNewWriters(context.engine, repetition, stream))
+      return sendUnknownOutcome(res, context.onDefect);
     const response: CancelStreamResponse = {
       cancelled: await cancelWriters(context.engine, stream, grant, invocation),
     };

@@ -89,6 +89,37 @@ for (const [name, options, path, headers] of [
     assert.match(hint, /even with an idempotency key/);
   });
 
+for (const [name, recordFor, headers] of [
+  ["a purge", (id) => ({ kind: "purge", id, journalOnly: false }), { "idempotency-key": "a" }],
+  ["the disk budget", (id) => ({ kind: "expire", ids: [id], budget: true })],
+] as const)
+  it(`does not run a recent call again after ${name} has removed it`, async (t) => {
+    const { post, loseResponse, runs, key, servers } = await setUp(t);
+    const lost = loseResponse();
+    const response = post(`keyed/${key}/run`, "once", headers);
+    const { id, completed, reconnect } = await lost;
+    await completed();
+    await servers[1].engine.propose(recordFor(id));
+    reconnect();
+    assert.deepEqual([(await response).error, runs], ["outcome-unknown", ["once"]]);
+  });
+
+it("does not run an expired call again after its retention period was raised", async (t) => {
+  const { post, loseResponse, runs, key, servers } = await setUp(t, { journalRetention: 0 });
+  const lost = loseResponse();
+  const response = post(`keyed/${key}/run`, "once");
+  const { removed, reconnect } = await lost;
+  await removed();
+  const { tables } = servers[1].engine;
+  const settingsOf = tables.handlerSettings.bind(tables);
+  t.mock.method(tables, "handlerSettings", (...handler) => ({
+    ...settingsOf(...handler),
+    journalRetentionMs: 3_600_000,
+  }));
+  reconnect();
+  assert.deepEqual([(await response).error, runs], ["outcome-unknown", ["once"]]);
+});
+
 it("does not run an old call again after the disk budget has removed it", async (t) => {
   const { post, loseResponse, runs, key, servers } = await setUp(t);
   const lost = loseResponse();
