@@ -100,8 +100,9 @@ for (const { name, skip, start: startBackend } of LOG_BACKENDS)
       await until(async () => (await clusterOf(leader)).servers?.length === 2);
       const { epoch } = await clusterOf(leader);
       await (link.resumed = sleep(5_000));
-      assert.equal(await until(async () => (await clusterOf(leader)).epoch), epoch);
+      await until(async () => typeof (await call(leader, "add")) === "number");
       assert.equal(await call(leader, "fill"), 7_000_000);
-      assert.equal(await until(async () => (await clusterOf(leader)).epoch), epoch);
+      await until(async () => typeof (await call(leader, "add")) === "number");
+      assert.equal((await clusterOf(leader)).epoch, epoch);
     });
   });
