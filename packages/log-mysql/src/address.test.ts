@@ -34,7 +34,7 @@ test("an invalid address is rejected before any connection, without its password
     ["mysql://me:hunter2@db.invalid,/log", /host or port is invalid/],
     ["mysql:///log", /host or port is invalid/],
     ["mysql://me:hunter2@db.invalid/log?schema=two", /prefix=NAME/],
-    ["mysql://me:hunter2@db.invalid/log?tls=true", /tls=verified/],
+    ["mysql://me:hunter2@db.invalid/log?tls=hunter2", /tls=verified/],
     ["mysql://me:hunter2@db.invalid/log?prefix=Two;", /lowercase letters/],
     ["mysql://me:hunter2@db.invalid/log?replication=off", /"required" or "optional"/],
   ] as const)

@@ -3,7 +3,7 @@
  * address, because any part of it may belong to the password.
  */
 
-import { readFileSync } from "node:fs";
+import { isTlsOption, normalized, readTls, TLS_USAGE, type Tls } from "./tls-options.ts";
 
 /** One database server, with the options of the driver. */
 export type Server = {
@@ -13,18 +13,25 @@ export type Server = {
   readonly password: string;
   readonly database: string;
   readonly allowPublicKeyRetrieval: boolean;
-  readonly ssl?: {
-    readonly rejectUnauthorized: boolean;
-    readonly verifyIdentity: boolean;
-    readonly ca?: Buffer;
-  };
+  readonly ssl?: Tls;
 };
 
 export type Address = { readonly servers: readonly Server[]; readonly options: URLSearchParams };
 
 const PARTS = /^([a-z]+:\/\/(?:[^/?#]*@)?)([^/?#]*)(.*)$/is;
 const PORT = 3_306;
-const TLS_MODES = ["verified", "unverified", "off"];
+/** Options with which other clients convert values and size their pools. They do not apply to Holdfast's statements. */
+const IGNORED: ReadonlySet<string> = new Set([
+  "parsetime",
+  "loc",
+  "timezone",
+  "servertimezone",
+  "charset",
+  "collation",
+  "interpolateparams",
+  "connectionlimit",
+  "pooltimeout",
+]);
 const LOOPBACK = /^(localhost|::1|127(\.\d{1,3}){3})$/;
 
 /** `others` lists the options that the caller supports in addition to the TLS options, in the form "name=VALUE". */
@@ -42,14 +49,13 @@ export function readAddress(text: string, others: readonly string[] = []): Addre
     return url;
   });
   const options = urls[0]?.searchParams ?? new URLSearchParams();
-  const names = ["tls", "ca", ...others.map((option) => option.split("=")[0])];
+  const names = new Set(others.map((option) => option.split("=")[0]));
   if (
-    [...options.keys()].some((name) => !names.includes(name)) ||
-    !TLS_MODES.includes(options.get("tls") ?? "off")
-  ) {
-    const supported = [...TLS_MODES.map((mode) => `tls=${mode}`), ...others];
-    throw new Error(`the supported options are ${supported.join(", ")} and ca=FILE`);
-  }
+    ![...options.keys()].every(
+      (name) => names.has(name) || isTlsOption(name) || IGNORED.has(normalized(name)),
+    )
+  )
+    throw new Error(`the supported options are ${[...others, TLS_USAGE].join(", ")}`);
   return { servers: urls.map(serverOf), options };
 }
 
@@ -60,14 +66,7 @@ function serverOf(url: URL): Server {
   if (database === "")
     throw new Error("the database name is missing; expected mysql://user:password@host:3306/database");
   const host = url.hostname.replaceAll(/[[\]]/g, "");
-  const ca = url.searchParams.get("ca");
-  const tls = url.searchParams.get("tls") ?? (LOOPBACK.test(host) && ca === null ? "off" : "verified");
-  const isVerified = tls === "verified";
-  const ssl = {
-    rejectUnauthorized: isVerified,
-    verifyIdentity: isVerified,
-    ...(ca === null ? {} : { ca: readFileSync(ca) }),
-  };
+  const ssl = readTls(url.searchParams, LOOPBACK.test(host));
   return {
     host,
     port: Number(url.port || PORT),
@@ -77,6 +76,6 @@ function serverOf(url: URL): Server {
     // Allow this only on loopback. Without TLS, MySQL 8 sends a key for encrypting the password, and a man-in-the-middle
     // could substitute another key.
     allowPublicKeyRetrieval: LOOPBACK.test(host),
-    ...(tls === "off" ? {} : { ssl }),
+    ...(ssl && { ssl }),
   };
 }

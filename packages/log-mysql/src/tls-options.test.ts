@@ -1,0 +1,73 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { after, test } from "node:test";
+
+import { TemporaryDirectory } from "@holdfast/testkit";
+
+import { readAddress } from "./address.ts";
+
+const folder = new TemporaryDirectory();
+after(() => folder[Symbol.dispose]());
+const [ca, cert, key] = ["ca", "cert", "key"].map((name) => {
+  writeFileSync(folder.file(name), name);
+  return encodeURIComponent(folder.file(name));
+});
+const tlsOf = (query: string, host = "localhost") =>
+  readAddress(`mysql://me@${host}/log?${query}`).servers[0].ssl;
+
+test("each spelling of a TLS mode selects the same checks on every host", () => {
+  const spellings = {
+    name: [
+      "tls=verified",
+      "tls=true",
+      "ssl-mode=VERIFY_IDENTITY",
+      "sslmode=verify-full",
+      "sslaccept=strict",
+      'ssl={"rejectUnauthorized": true}',
+      "ssl={}",
+      "useSSL=true&parseTime=True&charset=utf8mb4",
+      `ca=${ca}`,
+    ],
+    authority: [
+      `tls=verify-ca&ca=${ca}`,
+      `ssl=true&sslMode=VERIFY_CA&ssl_ca=${ca}`,
+      `tls=unverified&ca=${ca}`,
+      `sslmode=require&sslrootcert=${ca}`,
+    ],
+    nothing: [
+      "tls=unverified",
+      "tls=skip-verify",
+      "tls=preferred",
+      "ssl-mode=REQUIRED",
+      "sslaccept=accept_invalid_certs",
+      'ssl={"rejectUnauthorized":false}',
+    ],
+    plain: ["tls=off", "tls=false", "ssl-mode=DISABLED", "sslmode=disable"],
+  };
+  const checks = { name: [true, true], authority: [true, false], nothing: [false, false], plain: undefined };
+  for (const [mode, queries] of Object.entries(spellings))
+    for (const query of queries)
+      for (const tls of [tlsOf(query), tlsOf(query, "db.invalid")])
+        assert.deepEqual(tls && [tls.rejectUnauthorized, tls.verifyIdentity], checks[mode], query);
+});
+
+test("sslcert is the client's certificate with a key, and the authority's without one", () => {
+  const filesOf = (query: string) => ["ca", "cert", "key"].map((name) => tlsOf(query)[name]?.toString());
+  assert.deepEqual(filesOf(`sslcert=${cert}&sslkey=${key}`), [undefined, "cert", "key"]);
+  assert.deepEqual(filesOf(`sslcert=${ca}&sslaccept=strict`), ["ca", undefined, undefined]);
+});
+
+test("TLS options that cannot take effect are rejected", () => {
+  for (const [query, problem] of [
+    ["tls=true&sslmode=disable", /contradict/],
+    ["tls=skip-verify&sslaccept=strict", /contradict/],
+    ["tls=verify-ca", /requires ca=FILE/],
+    ['ssl={"minVersion":"TLSv1.3"}', /mode is unknown/],
+    ["sslidentity=client.p12", /supported options/],
+    [`cert=${cert}`, /both cert=FILE and key=FILE/],
+    [`key=${key}`, /both cert=FILE and key=FILE/],
+    [`ca=${ca}&ssl-ca=${cert}`, /more than once/],
+    [`tls=off&cert=${cert}&key=${key}`, /cannot be used with tls=off/],
+  ] as const)
+    assert.throws(() => tlsOf(query), problem, query);
+});

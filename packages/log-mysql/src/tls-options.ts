@@ -1,0 +1,100 @@
+/**
+ * Parses the TLS options of a URL, in Holdfast's spelling and in those of common MySQL clients. No spelling gives less
+ * protection here than in the client that it comes from.
+ */
+
+import { readFileSync } from "node:fs";
+
+/** The `ssl` option of the driver. */
+export type Tls = {
+  readonly rejectUnauthorized: boolean;
+  readonly verifyIdentity: boolean;
+  readonly ca?: Buffer;
+  readonly cert?: Buffer;
+  readonly key?: Buffer;
+};
+
+/** "on" enables TLS, and lets another option choose the verification. */
+type Mode = "on" | "verified" | "verify-ca" | "unverified" | "off";
+
+/** Names and values are in the form that `normalized` returns. */
+const MODE_OPTIONS = ["tls", "ssl", "sslmode", "sslaccept", "usessl"];
+const MODES: ReadonlyArray<readonly [Mode, readonly string[]]> = [
+  ["on", ["true", "1", "{}", '{"rejectunauthorized":true}']],
+  ["verified", ["verified", "verifyidentity", "verifyfull", "strict"]],
+  ["verify-ca", ["verifyca"]],
+  ["unverified", ["unverified", "skipverify", "acceptinvalidcerts", '{"rejectunauthorized":false}']],
+  ["off", ["off", "false", "0", "disable", "disabled"]],
+];
+/** These values of `ssl-mode` mean encryption without verification. There is no fallback to plain text. */
+const ENCRYPT_ONLY = ["require", "required", "prefer", "preferred"];
+const FILE_OPTIONS = {
+  ca: ["ca", "sslca", "sslrootcert"],
+  cert: ["cert", "sslcert"],
+  key: ["key", "sslkey"],
+};
+const OPTIONS: ReadonlySet<string> = new Set([...MODE_OPTIONS, ...Object.values(FILE_OPTIONS).flat()]);
+
+export const TLS_USAGE =
+  "tls=verified, tls=verify-ca, tls=unverified, tls=off, ca=FILE, cert=FILE and key=FILE";
+
+/** Makes `ssl-mode`, `ssl_mode` and `sslMode` equal. */
+export function normalized(text: string): string {
+  return text.toLowerCase().replaceAll(/[-_\s]/g, "");
+}
+
+export function isTlsOption(name: string): boolean {
+  return OPTIONS.has(normalized(name));
+}
+
+/** Returns undefined if TLS is off, which is the default only on loopback. */
+export function readTls(options: URLSearchParams, isLoopback: boolean): Tls | undefined {
+  const { ca, cert, key } = readFiles(options);
+  const mode = readMode(options) ?? (isLoopback && (ca ?? cert) === undefined ? "off" : "verified");
+  if (mode === "off") {
+    if (cert !== undefined) throw new Error("a client certificate cannot be used with tls=off");
+    return undefined;
+  }
+  // Public authorities issue certificates to everyone, so they prove nothing without the host name.
+  if (mode === "verify-ca" && ca === undefined) throw new Error("tls=verify-ca requires ca=FILE");
+  return {
+    rejectUnauthorized: mode === "verified" || ca !== undefined,
+    verifyIdentity: mode === "verified",
+    ...(ca && { ca }),
+    ...(cert && key && { cert, key }),
+  };
+}
+
+function readMode(options: URLSearchParams): Exclude<Mode, "on"> | undefined {
+  const modes = valuesOf(options, MODE_OPTIONS).map(modeOf);
+  if (modes.length === 0) return undefined;
+  const [mode = "verified", ...others] = new Set(modes.filter((each) => each !== "on"));
+  if (others.length > 0 || (mode === "off" && modes.includes("on")))
+    throw new Error("the TLS options contradict each other; specify only one TLS mode");
+  return mode;
+}
+
+function modeOf(text: string): Mode {
+  const value = normalized(text);
+  if (ENCRYPT_ONLY.includes(value)) return "unverified";
+  const [mode] = MODES.find(([, spellings]) => spellings.includes(value)) ?? [];
+  if (mode === undefined) throw new Error(`the TLS mode is unknown; the TLS options are ${TLS_USAGE}`);
+  return mode;
+}
+
+function readFiles(options: URLSearchParams): Record<keyof typeof FILE_OPTIONS, Buffer | undefined> {
+  const [ca, cert, key] = Object.entries(FILE_OPTIONS).map(([name, spellings]) => {
+    const [path, ...others] = new Set(valuesOf(options, spellings));
+    if (others.length > 0) throw new Error(`the option "${name}" is specified more than once`);
+    return path === undefined ? undefined : readFileSync(path);
+  });
+  // Prisma's `sslcert` is the certificate of the authority. A client certificate always comes with a key.
+  if (options.has("sslcert") && (ca ?? key) === undefined) return { ca: cert, cert: undefined, key };
+  if ((cert === undefined) !== (key === undefined))
+    throw new Error("a client certificate requires both cert=FILE and key=FILE");
+  return { ca, cert, key };
+}
+
+function valuesOf(options: URLSearchParams, names: readonly string[]): readonly string[] {
+  return [...options].filter(([name]) => names.includes(normalized(name))).map(([, value]) => value);
+}
