@@ -60,6 +60,13 @@ describe("with a shared log in MariaDB", { skip: lacksMysql("MariaDB") }, () => 
     }
   });
 
+  it("an unsuitable database setting is reported with its own hint", async (t) => {
+    t.after(() => pair.primary.query("SET GLOBAL binlog_format = MIXED"));
+    await pair.primary.query("SET GLOBAL binlog_format = STATEMENT");
+    const { stderr } = await holdfast(["log", "copy", pair.url(), folder.file("unused")]);
+    assert.match(stderr, /Set binlog_format = ROW/);
+  });
+
   it("a running server warns when semi-synchronous replication is disabled", async () => {
     const settings = { "log.url": pair.url("replication=optional") };
     await using server = await EngineProcess.start({ data: folder.file("member"), settings });

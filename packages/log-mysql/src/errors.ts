@@ -5,8 +5,32 @@ export const [DISK_FULL, NULL_VALUE, DUPLICATE_KEY, TABLE_FULL, LOCK_TIMEOUT] = 
   1021, 1048, 1062, 1114, 1205,
 ];
 
-/** Too many connections, a shutdown, a lock timeout, a deadlock, a read-only server, and an interrupted statement or session. */
-const TEMPORARY: ReadonlySet<number> = new Set([1040, 1203, 1053, LOCK_TIMEOUT, 1213, 1290, 1317, 1927]);
+export const [TABLE_ACCESS_DENIED, NO_SUCH_TABLE] = [1142, 1146];
+/** Vitess uses this number for most of its own errors, including a missing primary. */
+export const UNKNOWN_ERROR = 1105;
+
+const TEMPORARY: ReadonlySet<number> = new Set(
+  Object.values({
+    tooManyConnections: [1040, 1203],
+    shutdown: [1053],
+    lockConflict: [LOCK_TIMEOUT, 1213],
+    readOnly: [1290, 1836, 1874],
+    interrupted: [1317, 1927],
+    groupChange: [3100, 3101, 3796, 3797, 3798],
+    proxyWithoutServer: [UNKNOWN_ERROR, 2002, 2003, 2006, 2013, 3168],
+  }).flat(),
+);
+
+/** A problem that an operator must fix. The Holdfast server recognizes this error by its `name`, and shows the hint. */
+export class SetupError extends Error {
+  override readonly name = "LogSetupError";
+  readonly hint: string;
+
+  constructor(message: string, hint: string) {
+    super(message);
+    this.hint = hint;
+  }
+}
 
 /** A failure that may be temporary. The Holdfast server recognizes this error by its `name`, and retries. */
 export class UnavailableError extends Error {

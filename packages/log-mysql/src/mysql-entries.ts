@@ -26,15 +26,16 @@ import { readAddress } from "./address.ts";
 import { Connection, LARGE_MS } from "./connection.ts";
 import { DISK_FULL, DUPLICATE_KEY, NULL_VALUE, numberOf, TABLE_FULL } from "./errors.ts";
 import { IS_WRITABLE, type PrimarySession, type Row } from "./primary-session.ts";
+import { POLICIES } from "./replication.ts";
 import { loadDriver } from "./session.ts";
 import { filesIn } from "./shared-files.ts";
 import { createTables, PART_BYTES, suffixesOf, tablesOf, type Tables } from "./tables.ts";
 
-const OPTIONS = ["prefix=NAME", "replication=required", "replication=optional"];
+const OPTIONS = ["prefix=NAME", ...POLICIES.map((policy) => `replication=${policy}`)];
 /** The name of the value that holds the position of the first entry. */
 const FIRST = "first position";
-/** The maximum number of entries and bytes in one response. Its last entry can exceed the byte limit. */
-const [READ_MAX, READ_BYTES] = [32, 16 * 1024 * 1024];
+/** The maximum number of entries and bytes in one response. Its last entry can exceed the byte limit. Vitess allows 16 MiB. */
+const [READ_MAX, READ_BYTES] = [32, 12 * 1024 * 1024];
 /** The maximum number of entries and of parts that one transaction deletes. */
 const [DELETED_ENTRIES_MAX, DELETED_PARTS_MAX] = [200, 2];
 
@@ -52,15 +53,15 @@ export async function openMysqlEntries(
   const tables = tablesOf(prefix);
   // Several hosts mean that a failover is expected.
   const replication = options.get("replication") ?? (servers.length > 1 ? "required" : "optional");
-  if (replication !== "required" && replication !== "optional")
-    throw new Error('the option "replication" must be "required" or "optional"');
+  const policy = POLICIES.find((each) => each === replication);
+  if (policy === undefined)
+    throw new Error('the option "replication" must be "unconfirmed", "required" or "optional"');
   const driver = await loadDriver();
   const proof = `INSERT INTO ${tables.proof} SELECT 1, 1 FROM DUAL WHERE ${IS_WRITABLE} ON DUPLICATE KEY UPDATE count = count + 1`;
   const store = new MysqlEntries(
     `${servers[0]?.database}.${prefix}`,
     tables,
-    (onCaution) =>
-      new Connection({ driver, needsReplica: replication === "required", proof, onCaution }, servers),
+    (onCaution) => new Connection({ driver, policy, proof, onCaution }, servers),
   );
   await store.open(prefix, inspect).catch(async (error: unknown) => {
     await store.close();
@@ -186,11 +187,14 @@ class MysqlEntries implements EntryStore {
   async #entryOf(session: PrimarySession, [at, length, content]: Row): Promise<StoredEntry> {
     const [position, bytes] = [Number(at), content as Buffer];
     if (bytes.length === Number(length)) return { position, bytes };
-    const rows = await session.select(
-      `SELECT bytes FROM ${this.#tables.entry_part} WHERE position = CAST(? AS SIGNED) AND digest = ? ORDER BY part`,
-      [position, bytes],
-    );
-    return { position, bytes: Buffer.concat(rows.map(([part]) => part as Buffer)) };
+    const select = `SELECT bytes FROM ${this.#tables.entry_part} WHERE position = CAST(? AS SIGNED) AND digest = ? AND part = ?`;
+    const parts: Buffer[] = [];
+    while (parts.length * PART_BYTES < Number(length)) {
+      const [row] = await session.select(select, [position, bytes, parts.length]);
+      if (row === undefined) break;
+      parts.push(row[0] as Buffer);
+    }
+    return { position, bytes: Buffer.concat(parts) };
   }
 
   async trim(upTo: number): Promise<void> {

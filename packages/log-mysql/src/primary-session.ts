@@ -1,22 +1,31 @@
 /** A session with a database server that was usable when the session began. It confirms that statements are replicated. */
 
+import { setTimeout as sleep } from "node:timers/promises";
+
 import type { ResultSetHeader } from "mysql2/promise";
 
 import type { Server } from "./address.ts";
 import { UnavailableError } from "./errors.ts";
+import { AWAIT_BACKLOG, countSecondaries, hasGroup } from "./group-replication.ts";
 import {
   cautionOf,
+  confirmationOf,
   hasWaited,
+  isStalled,
   isUnchanged,
   NoReplicaError,
   ReadOnlyError,
-  requireUsable,
+  requireWritable,
+  SECONDARIES,
   SHOW_SETTINGS,
-  SHOW_STATUS,
   variablesOf,
+  waitsAfterCommit,
+  type Confirmation,
+  type Policy,
   type Variables,
 } from "./replication.ts";
-import { openSession, type Driver, type Session } from "./session.ts";
+import { openRoute, type Route } from "./route.ts";
+import { openSession, type Driver, type Query, type Session } from "./session.ts";
 
 export type Value = string | number | Uint8Array | null;
 /** Column values by position. */
@@ -24,8 +33,7 @@ export type Row = readonly unknown[];
 
 export type SessionOptions = {
   readonly driver: Driver;
-  /** Whether a server without semi-synchronous replication is rejected. */
-  readonly needsReplica: boolean;
+  readonly policy: Policy;
   /** A statement that always changes one row, unless the server is read-only. */
   readonly proof: string;
   /** Receives the current warning whenever the server's settings are read. */
@@ -46,16 +54,21 @@ const SETTINGS = [
 ];
 /** The number of proofs after which a server whose replication status keeps changing is given up. */
 const PROOFS_MAX = 4;
+const STALL_POLL_MS = 20;
 
 export class PrimarySession {
   readonly #options: SessionOptions;
   readonly #session: Session;
+  readonly #route: Promise<Route>;
   /** The last reading of the status. The server was usable with this status. */
   #status: Variables = new Map();
-  /** Whether semi-synchronous replication is enabled. It is read again whenever the status changes. */
-  #isSemiSync = true;
+  /** The settings and the confirmation are determined again whenever the status changes. */
+  #settings: Variables = new Map();
+  #confirmation: Confirmation = "semi-sync";
+  readonly #query: Query = async (sql) =>
+    (await (await this.#session.connection).query(sql))[0] as unknown as Row[];
 
-  /** Begins to connect. Call `begin` before any other method. */
+  /** Begins to connect. Call `begin` immediately, and await it before calling any other method. */
   constructor(options: SessionOptions, server: Server) {
     this.#options = options;
     // The caller has its own timeouts. Without FOUND_ROWS, only a row that changes counts as affected.
@@ -63,6 +76,7 @@ export class PrimarySession {
       connectTimeout: 0,
       flags: ["-FOUND_ROWS", "-LOCAL_FILES"],
     });
+    this.#route = openRoute(this.#query, server.database);
   }
 
   get localAddress(): string | undefined {
@@ -75,9 +89,14 @@ export class PrimarySession {
 
   /** Rejects, without writing anything, if the server is not usable. */
   async begin(): Promise<void> {
-    const connection = await this.#session.connection;
-    for (const statement of SETTINGS) await connection.query(statement);
-    await this.#inspect(await this.#show(SHOW_STATUS));
+    const route = await this.#route;
+    // The first reading fixes the primary, so it precedes everything that depends on the primary's settings.
+    const initial = await route.readStatus();
+    for (const statement of SETTINGS) await this.#query(statement);
+    await this.#inspect(initial);
+    // No lock limits the number of waiting commits in this mode, so each retry would occupy another connection of the server.
+    if (waitsAfterCommit(this.#settings))
+      while (isStalled(initial, await route.readStatus())) await sleep(STALL_POLL_MS);
   }
 
   /** The rows may not have reached a replica. */
@@ -94,15 +113,15 @@ export class PrimarySession {
 
   /** Creates a table without waiting for its confirmation, because the proof needs the tables. */
   async define(sql: string): Promise<void> {
-    await (await this.#session.connection).query(sql);
+    await this.#query(sql);
   }
 
   /**
    * Resolves once everything that this session has seen would survive a failover. This also proves that the server was still
    * the primary.
    *
-   * A proof that is waiting for a replica keeps its row locked, even after its connection has closed. Later proofs therefore
-   * fail on that lock, and retries cannot use up the server's connections.
+   * With AFTER_SYNC, a proof that is waiting for a replica keeps its row locked, even after its connection has closed. Later
+   * proofs therefore fail on that lock, and retries cannot use up the server's connections.
    */
   async prove(): Promise<void> {
     for (let proofs = 0; proofs < PROOFS_MAX; proofs++) {
@@ -110,7 +129,7 @@ export class PrimarySession {
       if (affectedRows === 0) throw new ReadOnlyError();
       if (await this.#isConfirmed()) return;
     }
-    if (this.#status.get("status") !== "ON") throw new NoReplicaError();
+    if (this.#status.get("status") === "OFF") throw new NoReplicaError();
     throw new UnavailableError(
       "MySQL does not confirm that a replica has received the log. Check that the binary log includes the log's database",
     );
@@ -122,26 +141,33 @@ export class PrimarySession {
 
   /** Returns true if a replica has acknowledged the last commit, or does not have to. Rejects if the server is no longer usable. */
   async #isConfirmed(): Promise<boolean> {
-    const [before, after] = [this.#status, await this.#show(SHOW_STATUS)];
+    const status = await (await this.#route).readStatus();
+    const [before, after] = [this.#status, await this.#withGroup(status)];
     if (!isUnchanged(before, after)) {
-      await this.#inspect(after);
-      return false;
+      await this.#inspect(status);
+      return this.#confirmation === "none";
     }
     this.#status = after;
-    return !this.#isSemiSync || hasWaited(before, after);
+    return this.#confirmation !== "semi-sync" || hasWaited(before, after);
   }
 
   async #inspect(status: Variables): Promise<void> {
-    const settings = await this.#show(SHOW_SETTINGS);
-    requireUsable(status, settings, this.#options.needsReplica);
-    this.#status = status;
-    this.#isSemiSync = settings.get("enabled") === "ON";
-    this.#options.onCaution(cautionOf(settings));
+    const { policy, onCaution } = this.#options;
+    const settings = (this.#settings = variablesOf(await this.#query(SHOW_SETTINGS)));
+    requireWritable(settings);
+    if (settings.get("group_replication_consistency") === "EVENTUAL") await this.#query(AWAIT_BACKLOG);
+    const complete = await this.#withGroup(status);
+    this.#confirmation = confirmationOf(complete, settings, policy);
+    this.#status = complete;
+    onCaution(cautionOf(settings, policy, this.#confirmation));
   }
 
-  async #show(sql: string): Promise<Variables> {
-    const [rows] = await (await this.#session.connection).query(sql);
-    return variablesOf(rows as unknown as Row[]);
+  async #withGroup(status: Variables): Promise<Variables> {
+    const { policy } = this.#options;
+    if (policy === "unconfirmed" || this.#settings.get("enabled") === "ON" || !hasGroup(this.#settings))
+      return status;
+    const count = await countSecondaries(this.#query, policy === "required");
+    return count === undefined ? status : new Map(status).set(SECONDARIES, String(count));
   }
 
   async #execute(sql: string, values: readonly Value[]): Promise<unknown> {
@@ -149,6 +175,6 @@ export class PrimarySession {
     const sent = values.map((value) =>
       value instanceof Uint8Array ? Buffer.from(value.buffer, value.byteOffset, value.length) : value,
     );
-    return (await connection.execute(sql, sent))[0];
+    return (await connection.execute((await this.#route).rewrite(sql), sent))[0];
   }
 }

@@ -180,6 +180,30 @@ for (const flavor of ["MySQL", "MariaDB"] as const)
       assert.equal(await store.put(3, bytes), "stored");
     });
 
+    it("optional replication confirms commits with AFTER_COMMIT, and only an unconfirmed log continues without a replica", async (t) => {
+      const { pair, open, busy } = await start(t, NEVER_MS);
+      await pair.primary.query(`SET GLOBAL ${pair.prefix}_wait_point = AFTER_COMMIT`);
+      const store = await open(pair.url("replication=optional"));
+      const unconfirmed = await open(pair.url("replication=unconfirmed"));
+      assert.deepEqual([await store.put(1, bytes), store.caution], ["stored", undefined]);
+      await store.range();
+      pair.replica.signal("SIGSTOP");
+      const put = assert.rejects(store.put(2, bytes), /timed out/);
+      await until(async () => (await pair.status("wait_sessions")) !== "0");
+      // The entry is already visible on the primary.
+      await Promise.all([put, assert.rejects(store.range(), /timed out/)]);
+      await Promise.all([store.put(2, bytes), store.range()].map((retry) => assert.rejects(retry)));
+      await until(async () => (await busy()).length <= 2);
+      pair.replica.signal("SIGCONT");
+      assert.equal(await until(() => store.put(3, bytes).catch(() => undefined)), "stored");
+
+      await pair.primary.query(`SET GLOBAL ${pair.prefix}_timeout = 200`);
+      await pair.replica.kill();
+      await assert.rejects(store.put(4, bytes), /replication=unconfirmed/);
+      assert.equal(await unconfirmed.put(5, bytes), "stored");
+      assert.match(unconfirmed.caution, /can lose committed writes/);
+    });
+
     it("a database that the binary log omits is rejected", async (t) => {
       const { open } = await start(t, NEVER_MS, ["--binlog-do-db=other"]);
       await assert.rejects(open(), /binary log includes/);

@@ -7,14 +7,25 @@
  * a replica has acknowledged that commit. The binary log is sequential, so the replica also has all earlier commits.
  */
 
-import { UnavailableError } from "./errors.ts";
+import { SetupError, UnavailableError } from "./errors.ts";
 
 /** Variables or status variables by lowercase name. The names of the semi-synchronous ones have no prefix. */
 export type Variables = ReadonlyMap<string, string>;
 
+/** Whether a replica must have each commit. With "optional", it must while semi-synchronous replication is enabled. */
+export const POLICIES = ["required", "optional", "unconfirmed"] as const;
+export type Policy = (typeof POLICIES)[number];
+
+/** The mechanism that shows that a replica has a commit. */
+export type Confirmation = "semi-sync" | "group" | "none";
+
+/** The item that a session adds to the status of a group's primary: the number of online secondaries. */
+export const SECONDARIES = "group_secondaries";
+
 const SEMI_SYNC = /^rpl_semi_sync_(source|master)_/;
 const SETTINGS = [
   "read_only",
+  "innodb_read_only",
   "log_bin",
   "sql_log_bin",
   "binlog_format",
@@ -22,28 +33,34 @@ const SETTINGS = [
   "innodb_flush_log_at_trx_commit",
   "max_allowed_packet",
   "wsrep_on",
+  "group_replication_group_name",
+  "group_replication_consistency",
 ];
 /** Older versions of MariaDB count a killed wait as acknowledged, so only these variables reveal it. */
 const KILLS = ["com_kill", "max_statement_time_exceeded"];
 /** In bytes. It is the smallest default of any supported server. */
 const PACKET_MIN = 4 * 1024 * 1024;
 
-export const SHOW_SETTINGS: string = show("VARIABLES", SETTINGS);
-export const SHOW_STATUS: string = show("GLOBAL STATUS", KILLS);
+export const SHOW_SETTINGS: string = `SHOW VARIABLES WHERE ${filterOf(SETTINGS)}`;
+export const STATUS_FILTER: string = filterOf(KILLS);
+export const SHOW_STATUS: string = `SHOW GLOBAL STATUS WHERE ${STATUS_FILTER}`;
 
-function show(what: string, others: readonly string[]): string {
-  return `SHOW ${what} WHERE Variable_name LIKE 'rpl_semi_sync%' OR Variable_name IN ('${others.join("', '")}')`;
+function filterOf(others: readonly string[]): string {
+  return `Variable_name LIKE 'rpl_semi_sync%' OR Variable_name IN ('${others.join("', '")}')`;
 }
 
 export function variablesOf(rows: ReadonlyArray<readonly unknown[]>): Variables {
   return new Map(
-    rows.map(([name, value]) => [String(name).toLowerCase().replace(SEMI_SYNC, ""), String(value)]),
+    rows.map(([name, value]) => [
+      String(name).toLowerCase().replace(SEMI_SYNC, ""),
+      (value as string | Buffer | null)?.toString() ?? "",
+    ]),
   );
 }
 
 /** True if the replication state has not changed between two readings of the status. */
 export function isUnchanged(before: Variables, after: Variables): boolean {
-  return ["status", "no_tx", "no_times", "clients", ...KILLS].every(
+  return ["status", "no_tx", "no_times", "clients", SECONDARIES, ...KILLS].every(
     (name) => before.get(name) === after.get(name),
   );
 }
@@ -53,35 +70,83 @@ export function hasWaited(before: Variables, after: Variables): boolean {
   return after.get("status") === "ON" && before.get("yes_tx") !== after.get("yes_tx");
 }
 
-/**
- * Throws if the server must not receive writes. A server whose status is OFF after a fallback can be usable, because only a
- * further commit lets it notice that a replica has caught up.
- */
-export function requireUsable(status: Variables, settings: Variables, needsReplica: boolean): void {
-  if (settings.get("read_only") !== "OFF") throw new ReadOnlyError();
-  if (settings.get("wsrep_on") === "ON") throw new Error("Galera clusters are not supported");
+/** True if commits are waiting for a replica, and none has finished between two readings of the status. */
+export function isStalled(before: Variables, after: Variables): boolean {
+  return (
+    Number(after.get("wait_sessions")) > 0 &&
+    ["yes_tx", "no_tx"].every((name) => before.get(name) === after.get(name))
+  );
+}
+
+/** Throws if the server cannot store the log. */
+export function requireWritable(settings: Variables): void {
+  // Aurora marks its readers only with innodb_read_only.
+  if (settings.get("read_only") !== "OFF" || settings.get("innodb_read_only") === "ON")
+    throw new ReadOnlyError();
+  if (settings.get("wsrep_on") === "ON")
+    throw new SetupError(
+      "Galera clusters are not supported",
+      "Use semi-synchronous replication or Group Replication.",
+    );
   if (Number(settings.get("max_allowed_packet")) < PACKET_MIN)
-    throw new Error("max_allowed_packet must be at least 4M");
-  const hasBinaryLog = settings.get("log_bin") === "ON" && settings.get("sql_log_bin") === "ON";
-  if (hasBinaryLog && settings.get("binlog_format") === "STATEMENT")
-    throw new Error("binlog_format must be ROW or MIXED");
+    throw new SetupError(
+      "max_allowed_packet must be at least 4M",
+      "Increase max_allowed_packet on the database servers.",
+    );
+  if (hasBinaryLog(settings) && settings.get("binlog_format") === "STATEMENT")
+    throw new SetupError(
+      "binlog_format must be ROW or MIXED",
+      "Set binlog_format = ROW on the database servers.",
+    );
+}
+
+function hasBinaryLog(settings: Variables): boolean {
+  return settings.get("log_bin") === "ON" && settings.get("sql_log_bin") === "ON";
+}
+
+/**
+ * Returns how commits are confirmed, or throws if the server's replication does not satisfy the policy. A server whose status
+ * is OFF after a fallback can be usable, because only a further commit lets it notice that a replica has caught up.
+ */
+export function confirmationOf(status: Variables, settings: Variables, policy: Policy): Confirmation {
+  if (policy === "unconfirmed") return "none";
   if (settings.get("enabled") !== "ON") {
-    if (!needsReplica) return;
+    if (Number(status.get(SECONDARIES)) > 0 && hasBinaryLog(settings)) return "group";
+    if (policy === "optional") return "none";
+    if (status.get(SECONDARIES) === "0")
+      throw new UnavailableError(
+        "MySQL writes are blocked: the primary is the only online member of its replication group",
+      );
     throw new UnavailableError(
-      "The MySQL primary does not have semi-synchronous replication enabled. Enable it, or add replication=optional to the URL and accept that a failover can lose work",
+      "The MySQL primary does not have semi-synchronous replication enabled, and is not in a single-primary replication group. " +
+        "Enable one of them, or add replication=optional to the URL. A failover can then lose work, unless the database replicates its storage, as Aurora does",
     );
   }
-  if (!hasBinaryLog)
-    throw new Error("Semi-synchronous replication requires the binary log, so enable log_bin");
-  if (settings.get("wait_point") !== "AFTER_SYNC")
-    throw new Error("Semi-synchronous replication must have its wait point set to AFTER_SYNC");
+  if (!hasBinaryLog(settings))
+    throw new SetupError(
+      "Semi-synchronous replication requires the binary log",
+      "Enable log_bin on the database servers.",
+    );
+  if (policy === "required" && waitsAfterCommit(settings))
+    throw new SetupError(
+      "Semi-synchronous replication must have its wait point set to AFTER_SYNC",
+      "Set rpl_semi_sync_source_wait_point (rpl_semi_sync_master_wait_point in MariaDB), or add replication=optional to the URL.",
+    );
   const needed = settings.get("wait_for_replica_count") ?? settings.get("wait_for_slave_count") ?? 1;
   if (Number(status.get("clients")) < Number(needed)) throw new NoReplicaError();
+  return "semi-sync";
+}
+
+/** True if a commit releases its locks before it waits for a replica. */
+export function waitsAfterCommit(settings: Variables): boolean {
+  return settings.get("enabled") === "ON" && settings.get("wait_point") !== "AFTER_SYNC";
 }
 
 export class NoReplicaError extends UnavailableError {
   constructor() {
-    super("MySQL writes are blocked: the primary has no semi-synchronous replica that is up to date");
+    super(
+      "MySQL writes are blocked: the primary has no semi-synchronous replica that is up to date. To continue without one and accept that a failover can lose work, set replication=unconfirmed in the URL",
+    );
   }
 }
 
@@ -92,7 +157,11 @@ export class ReadOnlyError extends UnavailableError {
 }
 
 /** Returns a warning if the settings allow the loss of committed writes. */
-export function cautionOf(settings: Variables): string | undefined {
+export function cautionOf(
+  settings: Variables,
+  policy: Policy,
+  confirmation: Confirmation,
+): string | undefined {
   const synced = [
     "innodb_flush_log_at_trx_commit",
     ...(settings.get("log_bin") === "ON" ? ["sync_binlog"] : []),
@@ -105,9 +174,14 @@ export function cautionOf(settings: Variables): string | undefined {
     cautions.push(
       `MySQL is running with ${unsafe.join(" and ")} instead of 1, so a crash of its machine can lose committed writes`,
     );
-  if (settings.get("enabled") !== "ON")
+  if (confirmation === "none") {
+    const cause =
+      policy === "unconfirmed"
+        ? "With replication=unconfirmed, Holdfast does not confirm that a MySQL replica has its writes"
+        : "MySQL is running without semi-synchronous replication, and no Group Replication secondary is visible";
     cautions.push(
-      "MySQL is running without semi-synchronous replication, so a failover to a replica or the loss of its disk can lose committed writes",
+      `${cause}. Unless the database replicates its storage, a failover or the loss of its disk can lose committed writes`,
     );
+  }
   return cautions.length === 0 ? undefined : cautions.join(". ");
 }

@@ -15,6 +15,9 @@ export type Session = {
   readonly socket: Socket;
 };
 
+/** Runs a statement without parameters, and returns its rows. */
+export type Query = (sql: string) => Promise<ReadonlyArray<readonly unknown[]>>;
+
 /** The idle time after which the operating system probes a connection, which also keeps it open in a firewall. */
 const KEEPALIVE_MS = 10_000;
 

@@ -1,21 +1,40 @@
 /** The tables of one log. */
 
+import {
+  isTemporary,
+  NO_SUCH_TABLE,
+  numberOf,
+  SetupError,
+  TABLE_ACCESS_DENIED,
+  UNKNOWN_ERROR,
+} from "./errors.ts";
 import type { PrimarySession } from "./primary-session.ts";
 
 /** Names are binary strings, so that the database's collation cannot equate two of them. */
-const COLUMNS = {
-  entry: "position BIGINT NOT NULL PRIMARY KEY, length BIGINT NOT NULL, bytes MEDIUMBLOB NOT NULL",
-  entry_part:
-    "position BIGINT NOT NULL, digest BINARY(32) NOT NULL, part INT NOT NULL, bytes MEDIUMBLOB NOT NULL, PRIMARY KEY (position, digest, part)",
-  value: "name VARBINARY(255) NOT NULL PRIMARY KEY, value MEDIUMBLOB NOT NULL",
-  file: "upload BINARY(16) NOT NULL PRIMARY KEY, name VARBINARY(255) UNIQUE, parts INT NOT NULL",
-  file_part:
-    "upload BINARY(16) NOT NULL, part INT NOT NULL, bytes MEDIUMBLOB NOT NULL, PRIMARY KEY (upload, part)",
-  proof: "id TINYINT NOT NULL PRIMARY KEY, count BIGINT NOT NULL",
+const COLUMNS: Readonly<Record<keyof Tables, readonly string[]>> = {
+  entry: ["position BIGINT NOT NULL PRIMARY KEY", "length BIGINT NOT NULL", "bytes MEDIUMBLOB NOT NULL"],
+  entry_part: [
+    "position BIGINT NOT NULL",
+    "digest BINARY(32) NOT NULL",
+    "part INT NOT NULL",
+    "bytes MEDIUMBLOB NOT NULL",
+    "PRIMARY KEY (position, digest, part)",
+  ],
+  value: ["name VARBINARY(255) NOT NULL PRIMARY KEY", "value MEDIUMBLOB NOT NULL"],
+  file: ["upload BINARY(16) NOT NULL PRIMARY KEY", "name VARBINARY(255) UNIQUE", "parts INT NOT NULL"],
+  file_part: [
+    "upload BINARY(16) NOT NULL",
+    "part INT NOT NULL",
+    "bytes MEDIUMBLOB NOT NULL",
+    "PRIMARY KEY (upload, part)",
+  ],
+  proof: ["id TINYINT NOT NULL PRIMARY KEY", "count BIGINT NOT NULL"],
 };
 
 /** The table names, which need no quoting. */
-export type Tables = Readonly<Record<keyof typeof COLUMNS, string>>;
+export type Tables = Readonly<
+  Record<"entry" | "entry_part" | "value" | "file" | "file_part" | "proof", string>
+>;
 
 /** The maximum size of one value, in bytes. It is well below the smallest supported `max_allowed_packet`. */
 export const PART_BYTES: number = 2 * 1024 * 1024;
@@ -31,6 +50,19 @@ export function tablesOf(prefix: string): Tables {
   return Object.fromEntries(Object.keys(COLUMNS).map((name) => [name, `${prefix}_${name}`])) as Tables;
 }
 
+/** Returns the statement that creates each table, by table name. */
+export function schemaOf(tables: Tables): ReadonlyMap<string, string> {
+  return new Map(
+    Object.entries(COLUMNS).map(([name, columns]) => {
+      const table = tables[name as keyof Tables];
+      return [
+        table,
+        `CREATE TABLE IF NOT EXISTS ${table} (\n  ${columns.join(",\n  ")}\n) ENGINE = InnoDB COMMENT = '${COMMENT}'`,
+      ];
+    }),
+  );
+}
+
 /** Lists logs for `InspectLogs`. The result omits tables on which the user has no privilege. */
 export async function suffixesOf(session: PrimarySession, prefix: string): Promise<readonly string[]> {
   const rows = await session.select(
@@ -38,7 +70,25 @@ export async function suffixesOf(session: PrimarySession, prefix: string): Promi
      WHERE table_schema = DATABASE() AND table_name LIKE '${prefix}%entry' AND table_comment = '${COMMENT}'`,
     [],
   );
-  return rows.flatMap(([table]) => new RegExp(`^${prefix}(.*)_entry$`).exec(String(table))?.[1] ?? []);
+  const suffixes: string[] = [];
+  for (const [table] of rows) {
+    const suffix = new RegExp(`^${prefix}(\\w*)_entry$`).exec(String(table))?.[1];
+    if (suffix !== undefined && (suffix === "" || !(await isUnused(session, prefix + suffix))))
+      suffixes.push(suffix);
+  }
+  return suffixes;
+}
+
+/** True if the tables were created in advance, and no server has opened them. Opening a log stores a proof. */
+async function isUnused(session: PrimarySession, prefix: string): Promise<boolean> {
+  try {
+    for (const table of [`${prefix}_proof`, `${prefix}_entry`])
+      if ((await session.select(`SELECT 1 FROM ${table} LIMIT 1`, [])).length > 0) return false;
+    return true;
+  } catch (error) {
+    if (numberOf(error) === NO_SUCH_TABLE || numberOf(error) === TABLE_ACCESS_DENIED) return false;
+    throw error;
+  }
 }
 
 /** Creates the missing tables. MySQL commits each one separately, so another server may have created only some of them. */
@@ -55,11 +105,16 @@ export async function createTables(session: PrimarySession, tables: Tables): Pro
       `The database already contains tables whose names conflict with the log's tables (${foreign.join(", ")}). ` +
         "Choose a different prefix with ?prefix=NAME",
     );
-  for (const [name, columns] of Object.entries(COLUMNS)) {
-    const table = tables[name as keyof Tables];
-    if (!rows.some(([found]) => String(found) === table))
-      await session.define(
-        `CREATE TABLE IF NOT EXISTS ${table} (${columns}) ENGINE = InnoDB COMMENT = '${COMMENT}'`,
+  for (const [table, statement] of schemaOf(tables)) {
+    if (rows.some(([found]) => String(found) === table)) continue;
+    await session.define(statement).catch((error: unknown) => {
+      const number = numberOf(error);
+      // Vitess has no specific number for a keyspace that forbids DDL.
+      if (number === undefined || (isTemporary(error) && number !== UNKNOWN_ERROR)) throw error;
+      throw new SetupError(
+        `table ${table} is missing and cannot be created: ${(error as Error).message}`,
+        "Run GRANT SELECT, INSERT, UPDATE, DELETE, CREATE ON name.* TO user, or create the tables as shown in docs/reference/mysql-schema.md.",
       );
+    });
   }
 }

@@ -42,7 +42,7 @@ export class MariadbServer implements AsyncDisposable {
   readonly port: number;
   /** The data directory. */
   readonly data: string;
-  readonly #socket: string;
+  readonly socket: string;
   /** The options that the server and the program that initializes its files have in common. */
   readonly #files: readonly string[];
   readonly #program: string;
@@ -59,7 +59,7 @@ export class MariadbServer implements AsyncDisposable {
     const { program = MYSQLD ?? MARIADBD, host = "127.0.0.1", port, wrapper = [] } = options;
     mkdirSync(folder, { recursive: true });
     [this.host, this.port, this.#program] = [host, port, program];
-    [this.data, this.#socket] = [join(folder, "data"), join(folder, "socket")];
+    [this.data, this.socket] = [join(folder, "data"), join(folder, "socket")];
     const small = program === MARIADBD ? "--innodb-log-file-size=8M" : "--innodb-redo-log-capacity=8M";
     // Use a private temporary directory. At startup, a server deletes the temporary tables of all other servers that share
     // its directory.
@@ -70,7 +70,7 @@ export class MariadbServer implements AsyncDisposable {
       `--tmpdir=${folder}`,
       small,
     ];
-    const place = [`--socket=${this.#socket}`, `--bind-address=${host}`, `--port=${port}`];
+    const place = [`--socket=${this.socket}`, `--bind-address=${host}`, `--port=${port}`];
     const alone = program === MARIADBD ? [] : ["--mysqlx=OFF"];
     this.#command = [...wrapper, program, ...this.#files, ...place, ...alone, ...more];
   }
@@ -135,7 +135,7 @@ export class MariadbServer implements AsyncDisposable {
 
   /** Runs a query as the administrator. */
   async query(text: string, values: readonly string[] = []): Promise<unknown> {
-    const connection = await createConnection({ socketPath: this.#socket, user: "root" });
+    const connection = await createConnection({ socketPath: this.socket, user: "root" });
     try {
       await connection.query("SET autocommit = 1");
       return (await connection.query(text, [...values]))[0];
@@ -149,11 +149,11 @@ export class MariadbServer implements AsyncDisposable {
     this.#process?.kill(signal);
   }
 
-  /** Kills the server to simulate a crash. */
-  async kill(): Promise<void> {
+  /** Kills the server to simulate a crash, or shuts it down with SIGTERM. */
+  async kill(signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
     const child = this.#process;
     process.off("exit", this.#killAtExit);
-    if (child?.kill("SIGKILL") === true) await once(child, "exit");
+    if (child?.kill(signal) === true) await once(child, "exit");
     this.#process = undefined;
   }
 

@@ -12,7 +12,7 @@ export type MysqlFlavor = "MySQL" | "MariaDB";
 
 /** `.ci/run` installs MySQL in this directory. */
 const MYSQL_HOME = join(homedir(), ".cache", "holdfast", "mysql");
-const PROGRAMS = {
+export const PROGRAMS: Readonly<Record<MysqlFlavor, string>> = {
   MySQL: process.env["HOLDFAST_TEST_MYSQLD"] ?? join(MYSQL_HOME, "bin", "mysqld"),
   MariaDB: "mariadbd",
 };

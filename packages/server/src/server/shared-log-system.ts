@@ -46,6 +46,8 @@ export const RESTORE_HINT =
 
 /** The name of the error that Holdfast's own backend packages throw for a temporary failure. */
 const UNAVAILABLE = "LogUnavailableError";
+/** The name of their error for a problem that an operator must fix. That error has a `hint`. */
+const SETUP = "LogSetupError";
 
 /** Matches driver errors for a backend that does not respond, is still starting or has no leader. */
 const NO_ANSWER =
@@ -67,7 +69,7 @@ const HINTS: ReadonlyArray<readonly [RegExp, string]> = [
   [
     /certificate|altnames/i,
     "The host name in the address must match the server's certificate. If a private CA signed the certificate, add the CA's certificate: " +
-      "sslrootcert=FILE for PostgreSQL, ca=FILE for MySQL and NATS.",
+      "sslrootcert=FILE for PostgreSQL, ca=FILE for MySQL and NATS. For a MySQL certificate without the host name, also add tls=verify-ca.",
   ],
 ];
 
@@ -131,18 +133,18 @@ export async function openEntries(address: string, partition?: number): Promise<
       ? openMainLog((inspect) => system.open(address, "", inspect))
       : system.open(address, `_p${partition}`));
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ERR_MODULE_NOT_FOUND") {
-      const hint = `Run: npm install ${system.packages}`;
-      throw invalid(`The driver for ${system.name} is not installed`, hint);
-    }
+    if ((error as NodeJS.ErrnoException).code === "ERR_MODULE_NOT_FOUND")
+      throw invalid(`The driver for ${system.name} is not installed`, `Run: npm install ${system.packages}`);
     if (error instanceof HoldfastError || error instanceof LogUnreachableError) throw error;
     const reason = reasonOf(error);
-    const { code, name } = error as NodeJS.ErrnoException;
+    const { code, name, hint = "" } = error as NodeJS.ErrnoException & { readonly hint?: string };
+    const message = `The shared log in ${system.name} cannot be opened: ${reason}`;
+    if (name === SETUP) throw invalid(message, hint);
     if (name === UNAVAILABLE || NO_ANSWER.test(`${code} ${name} ${reason}`))
       throw new LogUnreachableError(`The shared log in ${system.name} is unreachable: ${reason}`, {
         cause: error,
       });
-    throw invalid(`The shared log in ${system.name} cannot be opened: ${reason}`, hintOn(reason));
+    throw invalid(message, hintOn(reason));
   }
 }
 
