@@ -6,6 +6,7 @@ import { LogCorruptError, SHARED_LOG } from "@holdfast/storage";
 import { EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared";
 
 import type { Clock } from "../base/clock.ts";
+import { CheckpointsUnavailableError } from "./checkpoint-storage.ts";
 import { Member, type Standby } from "./member.ts";
 
 it("a server that cannot start reports the reason and the suggested fix once", async () => {
@@ -21,6 +22,21 @@ it("a server that cannot start reports the reason and the suggested fix once", a
     await assert.rejects(member.start(), reason);
     await member.close();
   }
+});
+
+it("a server that needs a checkpoint waits for the storage, and says why", async () => {
+  const reasons: unknown[] = [];
+  const member = memberOn(new EntryMemory(), {
+    openStandby: async (log) => {
+      if (reasons.length === 0) throw new CheckpointsUnavailableError(new Error("status 503"));
+      reasons.push(member.whyBehind());
+      return standbyOn(log);
+    },
+    onWarning: (message) => reasons.push(message),
+  });
+  await member.start();
+  await member.close();
+  for (const index of [0, 1]) assert.match(reasons[index], /checkpoint storage is unreachable.*status 503/);
 });
 
 /** Returns a clock whose timers fire immediately. */

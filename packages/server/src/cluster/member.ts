@@ -8,6 +8,7 @@ import { LogFailedError, LogTrimmedError, type LogBatch } from "@holdfast/storag
 import type { SharedLog } from "@holdfast/storage/shared";
 
 import type { Clock } from "../base/clock.ts";
+import { CheckpointsUnavailableError } from "./checkpoint-storage.ts";
 import { LeaderSilence } from "./leader-silence.ts";
 import { leaderOf, nodeOf, type Node } from "./node.ts";
 
@@ -95,6 +96,8 @@ export class Member {
   #role: MemberState["role"] = "starting";
   #since = 0;
   #trouble: string | undefined;
+  /** The system that `#trouble` concerns. */
+  #unreachable = "shared log";
   /** The reasons that have been logged since the log was last reachable. */
   readonly #warned = new Set<string>();
   #restUntil = 0;
@@ -144,7 +147,7 @@ export class Member {
   whyBehind(): string | undefined {
     const { clock, takeOverMs } = this.#options;
     if (this.#role === "leading") return undefined;
-    if (this.#trouble !== undefined) return `the shared log is unreachable: ${this.#trouble}`;
+    if (this.#trouble !== undefined) return `the ${this.#unreachable} is unreachable: ${this.#trouble}`;
     if (!this.#hasCaughtUp) return "it is catching up with the shared log";
     if (!this.#isFollowing || clock.elapsed() - this.#progressAt < takeOverMs + STUCK_MS) return undefined;
     return `it cannot read the shared log after position ${this.state.position}`;
@@ -392,10 +395,11 @@ export class Member {
 
   #note(trouble: unknown): void {
     const reason = trouble === undefined ? undefined : messageOf(trouble);
+    this.#unreachable = trouble instanceof CheckpointsUnavailableError ? "checkpoint storage" : "shared log";
     if (reason === undefined) this.#warned.clear();
     else if (!this.#warned.has(reason) && this.#warned.size < WARNED_MAX) {
       this.#warned.add(reason);
-      this.#options.onWarning(`The shared log is unreachable, retrying: ${reason}`);
+      this.#options.onWarning(`The ${this.#unreachable} is unreachable, retrying: ${reason}`);
     }
     this.#trouble = reason;
     this.#tell();
