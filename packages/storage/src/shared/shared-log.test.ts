@@ -350,6 +350,7 @@ test("a leader that was frozen during a restore neither appends to the restored 
   const restored = await leading(memory, "two");
   now += 60_000;
   await frozen.trim(4);
+  await assert.rejects(frozen.confirms(2, restored.markOf(2)), LogCorruptError);
   while (memory.last < 5) await append(restored);
   await assert.rejects(frozen.trim(4), LogCorruptError);
   await assert.rejects(append(frozen), LogCorruptError);

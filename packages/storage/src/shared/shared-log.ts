@@ -241,6 +241,8 @@ export class SharedLog implements PartitionLog {
     const { end } = this;
     if (position > end.position || position + 1 < this.#first) return false;
     const [next] = await readWhole(this.#store, position + 1);
+    // A leader that was frozen during a restore would otherwise adopt the restored log's checkpoints, and remove them as outdated.
+    if (this.#epoch > 0 && !(await this.#requireOwnHistory())) await this.#requireTail();
     if (next !== undefined) return next.previous === expected;
     if (position < end.position) {
       await this.#requireTrimmed(position + 1);
