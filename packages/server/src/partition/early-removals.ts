@@ -24,8 +24,20 @@ export function removedUpTo(tables: Tables, cause: Cause): number {
   return stored instanceof Error ? Infinity : stored.completedAt;
 }
 
-/** Returns the document to store with a record, so that a crash cannot separate it from the removal. */
-export function earlyRemovalOf(tables: Tables, body: RecordBody): DocumentChange | undefined {
+/** Returns the documents to store with a record, so that a crash cannot separate a removal from its document. */
+export function withEarlyRemoval(
+  tables: Tables,
+  body: RecordBody,
+  documents: readonly DocumentChange[] | undefined,
+  isShared: boolean,
+): readonly DocumentChange[] | undefined {
+  const removal = earlyRemovalOf(tables, body);
+  // Only a cluster or another partition repeats requests.
+  if (removal === undefined || (!isShared && tables.partitions.placement === undefined)) return documents;
+  return [...(documents ?? []), removal];
+}
+
+function earlyRemovalOf(tables: Tables, body: RecordBody): DocumentChange | undefined {
   if (body.kind === "purge" && !body.journalOnly) return removalOf(tables, "purge", [body.id]);
   return body.kind === "expire" && body.budget ? removalOf(tables, "budget", body.ids) : undefined;
 }

@@ -29,7 +29,7 @@ import { Checkpointer } from "./checkpointer.ts";
 import { Completions, type CompletionListener } from "./completions.ts";
 import { DiskReserve } from "./disk-reserve.ts";
 import { DurabilityWaits } from "./durability-waits.ts";
-import { earlyRemovalOf } from "./early-removals.ts";
+import { withEarlyRemoval } from "./early-removals.ts";
 import { EngineClock } from "./engine-clock.ts";
 import { HeldProposals } from "./held-proposals.ts";
 import type { ProcessorOptions } from "./processor-options.ts";
@@ -405,16 +405,8 @@ export class PartitionProcessor {
     documents?: readonly DocumentChange[],
   ): void {
     if (this.#failure !== undefined) return;
-    const removal = earlyRemovalOf(this.tables, body);
-    // Only a cluster or another partition repeats requests.
-    const isRecorded =
-      removal !== undefined &&
-      (this.#options.log.isShared === true || this.tables.partitions.placement.count > 1);
-    const record: LogRecord = {
-      at: this.clock.now(),
-      body,
-      documents: isRecorded ? [...(documents ?? []), removal] : documents,
-    };
+    const all = withEarlyRemoval(this.tables, body, documents, this.#options.log.isShared === true);
+    const record: LogRecord = { at: this.clock.now(), body, documents: all };
     try {
       this.#batcher.encode(record);
     } catch (error) {
