@@ -10,6 +10,7 @@ import type { ValuePlace } from "../replay/environment.ts";
 import { messageOf } from "../replay/failure.ts";
 import { ENDS_ATTEMPT } from "../replay/step-options.ts";
 import { commitFailure } from "./commit-failure.ts";
+import type { CommitRecord, CommitState } from "./commit-records.ts";
 import { callFunction, type OpenTransaction, type TransactionPlan } from "./function-call.ts";
 import { defaultsOf } from "./session-settings.ts";
 import type { Tickets, TicketState } from "./tickets.ts";
@@ -19,8 +20,10 @@ export type TicketUse = TransactionPlan & {
   readonly ticket: string;
   /** The `attempts` of the step's `retry` policy. */
   readonly attempts: number;
+  /** Set if the transaction has `deduplicate`. An undo has the record of the transaction that it reverses. */
+  readonly openRecord: (() => Promise<CommitRecord>) | undefined;
   /** Runs in the transaction before the function, and returns the function to call instead. */
-  readonly prepare?: (tx: unknown) => Promise<TransactionPlan["work"]>;
+  readonly prepare?: (tx: unknown, earlier: CommitState | undefined) => Promise<TransactionPlan["work"]>;
 };
 
 export async function useTicket(use: TicketUse, step: StepContext): Promise<unknown> {
@@ -32,6 +35,8 @@ export async function useTicket(use: TicketUse, step: StepContext): Promise<unkn
     if (step.signal.aborted || isPauseError(error) || isTicketUsed(error)) throw error;
     const state = await stateAfter(use, error, step);
     if (state?.kind === "committed") return resultOf(use, state.result);
+    const earlier = isLastError(use, error, step) ? await earlierCommit(use, error) : undefined;
+    if (earlier?.kind === "committed") return earlier.value;
     throw error;
   }
 }
@@ -39,11 +44,12 @@ export async function useTicket(use: TicketUse, step: StepContext): Promise<unkn
 async function commitOnce(use: TicketUse, step: StepContext): Promise<unknown> {
   const { db, tickets, name, ticket, isolationLevel } = use;
   const defaults = await defaultsOf(db);
+  const record = await use.openRecord?.();
   // Capture the result here, because an adapter might not return it.
   let finished: { readonly value: unknown } | undefined;
   const work = async (tx: unknown): Promise<unknown> => {
     finished = undefined;
-    finished = { value: await workOnce(use, { tx, step, defaults }) };
+    finished = { value: await workOnce(use, { tx, step, defaults }, record) };
     return finished.value;
   };
   try {
@@ -58,7 +64,11 @@ async function commitOnce(use: TicketUse, step: StepContext): Promise<unknown> {
   return finished.value;
 }
 
-async function workOnce(use: TicketUse, open: OpenTransaction): Promise<unknown> {
+async function workOnce(
+  use: TicketUse,
+  open: OpenTransaction,
+  record: CommitRecord | undefined,
+): Promise<unknown> {
   const { session, tickets, name, ticket } = use;
   const { tx } = open;
   const { state, mark } = await tickets.take(ticket, tx);
@@ -67,13 +77,22 @@ async function workOnce(use: TicketUse, open: OpenTransaction): Promise<unknown>
   // newest attempt, it records the error and issues a new ticket.
   if (state.kind === "gone") throw new TerminalError(TICKET_USED, { status: 410, code: TICKET_USED_CODE });
   if (state.kind === "taken") throw committedInPart(name);
+  const earlier = await record?.lock(tx);
   // Store the result before the commit, so that the transaction is rolled back if the result cannot be stored.
-  const store = async (value: unknown): Promise<void> => {
+  const storeInTicket = async (value: unknown): Promise<void> => {
     const root = `result of transaction ${JSON.stringify(name)}`;
     const bytes = session.values.encode(value, root, placeOf(ticket));
     if (!(await tickets.store(ticket, mark, bytes, tx))) throw rolledBack(name);
   };
-  const work = (await use.prepare?.(tx)) ?? use.work;
+  if (earlier?.kind === "committed" && use.isUndo !== true) {
+    await storeInTicket(earlier.value);
+    return earlier.value;
+  }
+  const store = async (value: unknown): Promise<void> => {
+    await storeInTicket(value);
+    await (use.isUndo === true ? record?.markUndone(tx) : record?.markCommitted(value, tx));
+  };
+  const work = (await use.prepare?.(tx, earlier)) ?? use.work;
   return await callFunction({ ...use, work }, { ...open, store });
 }
 
@@ -88,18 +107,34 @@ async function stateAfter(
   step: StepContext,
 ): Promise<TicketState | undefined> {
   const { tickets, ticket } = use;
-  const isLast = terminalErrorOf(error) !== undefined || step.attempt >= use.attempts;
-  if (!isLast) return await tickets.read(ticket).catch(() => undefined);
+  if (!isLastError(use, error, step)) return await tickets.read(ticket).catch(() => undefined);
   let state: TicketState;
   try {
     await tickets.close(ticket);
     state = await tickets.read(ticket);
   } catch (cause) {
-    const message = `${messageOf(error)}; could not query the database to check whether the transaction was committed`;
-    throw Object.assign(new Error(message, { cause }), { [ENDS_ATTEMPT]: true });
+    throw unverified(error, cause);
   }
   if (state.kind === "taken") throw committedInPart(use.name);
   return state;
+}
+
+/** A failure means "no effect", which is untrue if the transaction was committed with another ticket before a restore. */
+async function earlierCommit(use: TicketUse, error: unknown): Promise<CommitState | undefined> {
+  try {
+    return use.isUndo === true ? undefined : await (await use.openRecord?.())?.read();
+  } catch (cause) {
+    throw unverified(error, cause);
+  }
+}
+
+function isLastError(use: TicketUse, error: unknown, step: StepContext): boolean {
+  return terminalErrorOf(error) !== undefined || step.attempt >= use.attempts;
+}
+
+function unverified(error: unknown, cause: unknown): Error {
+  const message = `${messageOf(error)}; could not query the database to check whether the transaction was committed`;
+  return Object.assign(new Error(message, { cause }), { [ENDS_ATTEMPT]: true });
 }
 
 export function resultOf(

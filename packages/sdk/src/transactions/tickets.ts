@@ -202,16 +202,20 @@ export class Tickets {
     }
   }
 
-  /**
-   * Returns a DELETE statement for the tickets. For MySQL and MariaDB it forces the primary key, because they may scan a
-   * small table when given a list of ids. The scan would wait for every open transaction and block new ones.
-   */
   #delete(table: string, tickets: readonly string[]): string {
-    if (this.db.dialect !== "mysql" || tickets.length === 1)
-      return `DELETE FROM ${table} WHERE ${among(tickets)}`;
-    const wanted = tickets.map((ticket) => `SELECT _binary'${idOf(ticket)}' AS id`).join(" UNION ALL ");
-    return `DELETE ${table} FROM (${wanted}) w STRAIGHT_JOIN ${table} FORCE INDEX (PRIMARY) WHERE ${table}.id = w.id`;
+    return deleteByIds(this.db, table, tickets.map(idOf));
   }
+}
+
+/**
+ * Returns a DELETE statement for validated ids. For MySQL and MariaDB it forces the primary key, because they may scan a
+ * small table when given a list of ids. The scan would wait for every open transaction and block new ones.
+ */
+export function deleteByIds(db: DatabaseAdapter<unknown>, table: string, ids: readonly string[]): string {
+  if (db.dialect !== "mysql" || ids.length === 1)
+    return `DELETE FROM ${table} WHERE id IN ('${ids.join("', '")}')`;
+  const wanted = ids.map((id) => `SELECT _binary'${id}' AS id`).join(" UNION ALL ");
+  return `DELETE ${table} FROM (${wanted}) w STRAIGHT_JOIN ${table} FORCE INDEX (PRIMARY) WHERE ${table}.id = w.id`;
 }
 
 /**

@@ -3,12 +3,19 @@
  * steps. The first inserts a ticket (`tickets.ts`), and the second uses it (`ticket-use.ts`). See
  * docs/internals/decisions/transactions.md for the rationale.
  */
-import { TICKET_PREFIX, UNDO_PREFIX, UNDO_TICKET_PREFIX, type OptionNames } from "@holdfast/protocol";
+import {
+  TICKET_PREFIX,
+  UNDO_PREFIX,
+  UNDO_TICKET_PREFIX,
+  type Duration,
+  type OptionNames,
+} from "@holdfast/protocol";
 
 import type { Context, RunOptions, StepContext } from "../context.ts";
 import { stepOptionsFrom } from "../context/arguments.ts";
 import { sessionOf } from "../context/handler-context.ts";
 import { withRecordedDurations } from "../context/recorded-durations.ts";
+import { milliseconds } from "../definition/durations.ts";
 import { RUN_OPTIONS } from "../definition/option-names.ts";
 import { stepRetryPolicy } from "../definition/retry.ts";
 import type { CheckDurable } from "../durable.ts";
@@ -17,6 +24,7 @@ import { DurablePromise } from "../replay/operations.ts";
 import { checkOptionNames } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
 import { OWN_STEPS, type RunUndoStep, type StepUndo } from "../replay/undo.ts";
+import { CommitRecord, type CommitState, type Deduplication } from "./commit-records.ts";
 import { ISOLATION_LEVELS, type Database, type IsolationLevel, type TransactionOf } from "./database.ts";
 import { driverOf } from "./drivers/driver-of.ts";
 import { callFunction, type TransactionPlan } from "./function-call.ts";
@@ -38,6 +46,11 @@ export interface TransactionOptions<Tx, Output> extends Limits {
    * crash.
    */
   readonly readOnly?: boolean;
+  /**
+   * Records the commit in your database for `retention`. During that time, this step returns the recorded result for the same
+   * `key` instead of committing again, even after Holdfast is restored from a backup. Derive `key` from the input.
+   */
+  readonly deduplicate?: { readonly key: string; readonly retention: Duration };
   /** Runs exactly once when the invocation fails or is cancelled, and only if the transaction was committed. */
   readonly undo?: TransactionUndo<Tx, Output> | (Limits & { readonly run: TransactionUndo<Tx, Output> });
 }
@@ -77,7 +90,9 @@ export function transaction<Db extends Database, Output>(
       'transaction requires ctx, a database, a name and a function: (ctx, pool, "debit", (tx) => …).',
     );
   checkOptionNames(session, options, OPTIONS, "transaction");
-  const { isolationLevel, readOnly, undo, ...limits } = optionsFrom(withRecordedDurations(session, options));
+  const { isolationLevel, readOnly, undo, deduplicate, ...limits } = optionsFrom(
+    withRecordedDurations(session, options),
+  );
   const plan = { session, db: driver, name: name.toWellFormed(), isolationLevel, work: work as Plan["work"] };
   // A stopped handler needs the rejected operation itself, which throttles a loop that ignores the error.
   if (readOnly === true || session.isStopped)
@@ -87,7 +102,9 @@ export function transaction<Db extends Database, Output>(
       { ...limits, role: "repeatable" },
       transaction,
     ) as Promise<Output>;
-  return start({ ...plan, tickets: Tickets.of(driver) }, limits, undo) as Promise<Output>;
+  const deduplication = deduplicate === undefined ? undefined : deduplicationFrom(deduplicate);
+  const openRecord = deduplication && (() => CommitRecord.open(plan, deduplication));
+  return start({ ...plan, tickets: Tickets.of(driver), openRecord }, limits, undo) as Promise<Output>;
 }
 
 async function read(plan: TransactionPlan, step: StepContext): Promise<unknown> {
@@ -106,6 +123,7 @@ const OPTIONS: OptionNames<Options> = {
   undo: RUN_OPTIONS.undo,
   isolationLevel: true,
   readOnly: true,
+  deduplicate: { key: true, retention: true },
 };
 
 function optionsFrom(given: object | undefined): Options {
@@ -117,7 +135,17 @@ function optionsFrom(given: object | undefined): Options {
     );
   if (readOnly === true && undo !== undefined)
     throw new UsageError("A readOnly transaction cannot have an undo, because it makes no changes.");
+  if (readOnly === true && options.deduplicate !== undefined)
+    throw new UsageError("A readOnly transaction cannot have deduplicate, because it commits nothing.");
   return options;
+}
+
+function deduplicationFrom({ key, retention }: NonNullable<Options["deduplicate"]>): Deduplication {
+  const retentionMs = milliseconds(retention, "retention of deduplicate") ?? 0;
+  if (typeof key === "string" && key !== "" && retentionMs > 0) return { key, retentionMs };
+  throw new UsageError(
+    'deduplicate requires a nonempty string key and a retention: { key: order.id, retention: "8d" }.',
+  );
 }
 
 type Plan = Omit<TicketUse, "ticket" | "attempts">;
@@ -219,10 +247,12 @@ function undoOf(plan: Plan, one: Try, given: NonNullable<Options["undo"]>): Step
   const { run: takeBack, ...limits } = typeof given === "function" ? { run: given } : given;
   const { session, tickets, name } = plan;
   const { ticket } = one;
-  const prepare = async (tx: unknown): Promise<Plan["work"]> => {
+  const prepare = async (tx: unknown, earlier: CommitState | undefined): Promise<Plan["work"]> => {
     const state = await tickets.revoke(ticket, tx);
     return async (handle, step) => {
-      if (one.recorded !== undefined) await takeBack(handle, one.recorded.value, step);
+      if (earlier?.kind === "undone") return;
+      if (earlier?.kind === "committed") await takeBack(handle, earlier.value, step);
+      else if (one.recorded !== undefined) await takeBack(handle, one.recorded.value, step);
       else if (state.kind === "committed")
         await takeBack(handle, resultOf({ session, ticket }, state.result), step);
     };

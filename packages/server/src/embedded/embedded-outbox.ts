@@ -16,6 +16,8 @@ export type OutboxOptions = {
   readonly table?: string;
   /** The polling interval while the table is empty. Default: "200ms". */
   readonly interval?: string;
+  /** How long copies of started rows are kept for a restore, such as "8d". By default, no copies are kept. */
+  readonly retention?: string;
   /** How to handle a row whose input contains an integer that JavaScript would round. Default: "reject". */
   readonly largeIntegers?: "reject" | "accept";
 };
@@ -35,6 +37,8 @@ export async function openOutbox(
     );
   if (largeIntegers !== "reject" && largeIntegers !== "accept")
     throw new TypeError('outbox.largeIntegers must be "reject" or "accept".');
+  const retentionMs = options.retention === undefined ? 0 : parseDuration(String(options.retention));
+  if (retentionMs === undefined) throw new TypeError('outbox.retention must be a duration, such as "8d".');
   let told: ReturnType<Outbox["problems"]> = [];
   const onProblems = (problems: typeof told): void => {
     const lacks = (list: typeof told, code: string): boolean => list.every((one) => one.code !== code);
@@ -46,6 +50,7 @@ export async function openOutbox(
     url,
     table,
     intervalMs,
+    retentionMs,
     limits: { ...defaultCallLimits, acceptsLargeIntegers: largeIntegers === "accept" },
     onProblems,
   });

@@ -86,6 +86,7 @@ const OUTBOX_OPTIONS: OptionNames<OutboxOptions> = {
   url: true,
   table: true,
   interval: true,
+  retention: true,
   largeIntegers: true,
 };
 

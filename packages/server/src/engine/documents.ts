@@ -9,16 +9,17 @@ export function documentText({ documents }: Tables, key: string): string | undef
   return documents.get(documentKey(key))?.text;
 }
 
-/** Returns the documents whose keys start with `prefix`, in key order. */
+/** Returns the documents whose keys start with `prefix`, in key order. With `after`, returns only later keys. */
 export function documentsUnder(
   { documents }: Tables,
   prefix: string,
   limit: number,
+  after?: string,
 ): Array<{ readonly key: string; readonly text: string }> {
   const from = documentKey(prefix);
   const start = documentKey("").length;
   return documents
-    .scan(from, `${from}\uffff`, limit)
+    .scan(after === undefined ? from : `${documentKey(after)}\u0001`, `${from}\uffff`, limit)
     .map(([key, { text }]) => ({ key: key.slice(start), text }));
 }
 

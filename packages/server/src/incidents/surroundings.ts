@@ -23,6 +23,7 @@ const RISKS_DATA = "shared-log-incomplete";
 /** Display names for the problem codes that are unclear in a title. */
 const PROBLEM_NAMES: Readonly<Record<string, string>> = {
   "certificate-ends": "certificate expiration",
+  "outbox-history-rejected": "outbox rows rejected after a restore",
   "outbox-rows-refused": "outbox rows rejected",
   "server-unfit": "unhealthy cluster member",
   "subscription-commit-fails": "Kafka offset commits failing",

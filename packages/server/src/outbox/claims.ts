@@ -62,10 +62,15 @@ export class Claims {
     const [, run, number] = /^:([\w-]+):(\d+)$/.exec(claim.slice(engine.length)) ?? [];
     // Earlier versions wrote ENGINE:UUID.
     if (run === undefined || number === undefined) return true;
-    const last = documentText(this.#engine.tables, RUNS + run) ?? NO_NUMBER;
+    const last = this.lastNumberOf(run);
     if (number <= last) return true;
     this.#copies.set(`${engine}:${run}`, last);
     return false;
+  }
+
+  /** Returns the last NUMBER that this engine's log contains for a run. */
+  lastNumberOf(run: string): string {
+    return documentText(this.#engine.tables, RUNS + run) ?? NO_NUMBER;
   }
 
   async #keep(key: string, text: string): Promise<void> {

@@ -2,12 +2,14 @@
 
 import { formatDuration, type HealthInfo } from "@holdfast/protocol";
 
+import type { RejectedHistory } from "./outbox-history.ts";
 import { storedError, type OutboxCounts } from "./outbox-table.ts";
 
 export type OutboxState = {
   readonly table: string;
   readonly failing: { readonly forMs: number; readonly reason: string } | undefined;
   readonly counts: OutboxCounts | undefined;
+  readonly rejectedHistory: RejectedHistory | undefined;
   /** Another engine's claim whose rows have been waiting for a long time. */
   readonly abandonedClaim: string | undefined;
   /** How long idempotency keys have been kept beyond their retention, excluding the wait between polls. */
@@ -40,6 +42,11 @@ export function outboxProblems(state: OutboxState): HealthInfo["problems"] {
     const claim = storedError(abandonedClaim).replaceAll(/['\\]/g, "?");
     const message = `Rows of the outbox are claimed by another engine, which has not finished them for a minute. If that engine is gone, or its data was replaced or restored, release them. Rows that it had already started then start again: UPDATE ${table} SET claim = NULL WHERE claim = '${claim}'`;
     problems.push({ code: "outbox-rows-claimed", message });
+  }
+  if (state.rejectedHistory !== undefined) {
+    const { count, firstId, reason } = state.rejectedHistory;
+    const message = `${count === 1 ? "1 row" : `${count} rows`} of ${table}_history cannot be started after the restore. Register the missing handlers, or fix or delete the rows. The first row has the id ${firstId}: ${reason}`;
+    problems.push({ code: "outbox-history-rejected", message });
   }
   return problems;
 }

@@ -66,12 +66,13 @@ export const ROWS_PER_ROUND = 500;
 const ROWS_PER_PAGE = 5_000;
 const RECENT_ROWS = 1_000;
 const ERROR_LENGTH = 500;
+const SQLITE_ERROR = 1;
 
 const NO_ERROR = isBlank("error");
 const NO_CLAIM = isBlank("claim");
 const IS_FINAL = `(error IS NOT NULL AND (${FINAL_CODES.map((code) => `error LIKE '${code}:%'`).join(" OR ")}))`;
 
-const TEXTS =
+export const TEXTS =
   "handler text NOT NULL, object_key text, delay text, scope text, limit_key text, idempotency_key text, queue text";
 
 type Sql = {
@@ -86,7 +87,7 @@ type Sql = {
   readonly create: (table: string, address: Pick<OutboxAddress, "table" | "schema">) => readonly string[];
 };
 
-const SQL: Readonly<Record<Dialect, Sql>> = {
+export const SQL: Readonly<Record<Dialect, Sql>> = {
   postgres: {
     quote: '"',
     text: "text",
@@ -145,9 +146,8 @@ export class OutboxTable {
     this.#connection = connection;
     this.#address = address;
     this.#sql = SQL[address.dialect];
-    const { quote, text } = this.#sql;
-    const names = address.schema === undefined ? [address.table] : [address.schema, address.table];
-    this.#table = names.map((name) => quote + name + quote).join(".");
+    const { text } = this.#sql;
+    this.#table = qualifiedName(address);
     // Read the id as text, because a JavaScript number cannot represent every id.
     this.#listed = `CAST(id AS ${text}) AS id_text, ${this.#sql.inputBytes}, claim, error, handler, object_key, scope, idempotency_key`;
   }
@@ -157,9 +157,7 @@ export class OutboxTable {
     try {
       await this.#connection.query(`SELECT id FROM ${this.#table} WHERE 1 = 0`);
     } catch (error) {
-      const { code, message } = error as NodeJS.ErrnoException;
-      if (code !== "42P01" && code !== "ER_NO_SUCH_TABLE" && !message.startsWith("no such table"))
-        throw error;
+      if (!isMissingTable(error)) throw error;
       for (const text of this.#sql.create(this.#table, this.#address)) await this.#connection.query(text);
     }
     const place = this.#address.url.replace(/\/\/[^/]*@/, "//").replace(/\?.*/s, "");
@@ -313,6 +311,17 @@ export class OutboxTable {
   }
 }
 
+export function qualifiedName({ dialect, schema, table }: OutboxAddress): string {
+  const { quote } = SQL[dialect];
+  return (schema === undefined ? [table] : [schema, table]).map((name) => quote + name + quote).join(".");
+}
+
+/** SQLite has only its generic error code for a missing table. Creating a table that exists has no effect. */
+export function isMissingTable(error: unknown): boolean {
+  const { code, errcode } = error as { readonly code?: string; readonly errcode?: number };
+  return code === "42P01" || code === "ER_NO_SUCH_TABLE" || errcode === SQLITE_ERROR;
+}
+
 /**
  * Formats a reason for the `error` column. A reason can quote the row, so it is truncated to fit and restricted to printable
  * ASCII, which every database encoding supports.
@@ -324,7 +333,7 @@ export function storedError(reason: string): string {
     .replaceAll(/[^ -~]/g, "?");
 }
 
-function listedRow([
+export function listedRow([
   id,
   bytes,
   claim,
@@ -348,13 +357,13 @@ function listedRow([
 }
 
 /** Converts a column value to a string. An empty string counts as NULL, because some languages have no null string. */
-function textOf(value: unknown): string | undefined {
+export function textOf(value: unknown): string | undefined {
   if (value === null || value === undefined) return undefined;
   return (value instanceof Uint8Array ? Buffer.from(value).toString() : `${value as string}`) || undefined;
 }
 
 /** Like `textOf`, but also returns undefined for a whitespace-only string. This must agree with the SQL in `isBlank`. */
-function unlessBlank(value: unknown): string | undefined {
+export function unlessBlank(value: unknown): string | undefined {
   const text = textOf(value);
   return text !== undefined && /[^ \t\r\n]/.test(text) ? text : undefined;
 }
@@ -369,7 +378,7 @@ function within({ after, until }: IdRange): string {
   return until === undefined ? `id > ${after}` : `id > ${after} AND id <= ${until}`;
 }
 
-function among(ids: readonly string[]): string {
+export function among(ids: readonly string[]): string {
   return `id IN (${ids.map(whole).join(", ")})`;
 }
 
@@ -386,7 +395,7 @@ function whole(id: string): string {
   throw new Error('the column "id" must be an integer');
 }
 
-function literal(claim: string): string {
+export function literal(claim: string): string {
   if (/^[\w:-]+$/.test(claim)) return `'${claim}'`;
   throw new Error('the column "claim" contains a value that Holdfast did not write: set it to NULL');
 }

@@ -3,7 +3,7 @@
  *
  * 1. Claim the rows in the table with a value that is recorded in this engine's log. Engines with other logs then skip them.
  * 2. Start each row. The same log record stores a receipt for the row, as a document.
- * 3. Delete the rows from the table.
+ * 3. Delete the rows from the table. With a retention, copy them to the history first (`outbox-history.ts`).
  * 4. Remove the receipts.
  *
  * After startup or a failure, steps 3 and 4 first run for all existing receipts. Step 2 skips any row that has a receipt.
@@ -23,6 +23,7 @@
 import { documentsUnder, documentText } from "../engine/documents.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { Claims } from "./claims.ts";
+import { OutboxHistory, type HistoryOptions } from "./outbox-history.ts";
 import {
   LOWEST_ID,
   ROWS_PER_ROUND,
@@ -36,12 +37,10 @@ import {
 } from "./outbox-table.ts";
 import { errorOf, missingHandler, type Rejection } from "./rejection.ts";
 import { keyOwnersOf, settleReplies } from "./remote-rows.ts";
-import { startInOrder, startRow, type RowLimits } from "./row-start.ts";
+import { startInOrder, startRow, withinBytes, type RowLimits } from "./row-start.ts";
 
 /** Key prefixes of receipts. `STARTED` means that the row must be deleted, and `RELEASED` that its claim must be released. */
 const [STARTED, RELEASED] = ["outbox/started/", "outbox/released/"];
-/** The maximum total size of the inputs that one round reads. A single larger input is read on its own. */
-const BYTES_PER_ROUND = 8 * 1024 * 1024;
 /**
  * The maximum number of receipts to read, which is effectively no limit. A round leaves at most `ROWS_PER_ROUND` receipts,
  * and they outlive the next round only if the outbox address changes.
@@ -56,6 +55,7 @@ export class OutboxTaker {
   /** The number of rows that have been started. */
   started = 0;
   readonly claims: Claims;
+  readonly history: OutboxHistory | undefined;
   readonly #engine: EngineAccess;
   readonly #table: OutboxTable;
   readonly #limits: RowLimits;
@@ -74,11 +74,13 @@ export class OutboxTaker {
   /** The number of rows retried since the last pause. */
   #retried = 0;
 
-  constructor(engine: EngineAccess, table: OutboxTable, limits: RowLimits) {
+  constructor(engine: EngineAccess, table: OutboxTable, limits: RowLimits, history?: HistoryOptions) {
     this.#engine = engine;
     this.claims = new Claims(engine);
     this.#table = table;
     this.#limits = limits;
+    this.history =
+      history && new OutboxHistory({ ...history, engine, claims: this.claims, outbox: table, limits });
   }
 
   /**
@@ -87,6 +89,7 @@ export class OutboxTaker {
    * letting a duplicate start.
    */
   get checkedUntil(): number {
+    if (this.history?.hasMissingRows === true) return 0;
     return Math.min(this.#waitingCheckedAt, this.#retryableCheckedAt ?? Infinity);
   }
 
@@ -97,6 +100,7 @@ export class OutboxTaker {
     await this.claims.ensureEngineId();
     if (tables.partitions.placement !== undefined) await settleReplies(this.#engine);
     await this.#durable();
+    await this.history?.recover((row) => documentText(tables, receiptOf(STARTED, row)) !== undefined);
     for (const prefix of [STARTED, RELEASED]) {
       const receipts = documentsUnder(tables, prefix, RECEIPTS_MAX);
       for (let at = 0; at < receipts.length; at += ROWS_PER_ROUND) {
@@ -134,7 +138,7 @@ export class OutboxTaker {
     // Read this second, so that it includes every row that committed before any row of `above`.
     const indexed = floor === LOWEST_ID ? [] : await this.#table.listIndexed(this.claims.claimant);
     const listed = [...indexed.filter(({ id }) => BigInt(id) <= floor), ...above].slice(0, ROWS_PER_ROUND);
-    const rows = this.#withinBytes(listed);
+    const rows = withinBytes(listed, this.#limits);
     const isAll = rows.length === listed.length && listed.length < ROWS_PER_ROUND;
     const { own, foreign } = await this.#split(rows);
     this.#foreignSince = new Map(foreign.map(({ row: { id } }) => [id, this.#foreignSince.get(id) ?? now]));
@@ -165,7 +169,7 @@ export class OutboxTaker {
     const { until, end } = await this.#table.firstPage(rest);
     const page = { after: rest.after, until };
     const listed = await this.#table.listRetryable(this.claims.claimant, this.#handlers(), page, this.#floor);
-    const rows = this.#withinBytes(listed);
+    const rows = withinBytes(listed, this.#limits);
     const { own, foreign } = await this.#split(rows);
     await this.#start(own);
     await this.#leave(foreign);
@@ -197,15 +201,6 @@ export class OutboxTaker {
     return [...tables.services.keys()].flatMap((service) =>
       [...(tables.service(service)?.handlers.keys() ?? [])].map((handler) => `${service}/${handler}`),
     );
-  }
-
-  #withinBytes(rows: readonly ListedRow[]): readonly ListedRow[] {
-    let bytes = 0;
-    const excess = rows.findIndex(({ inputBytes }, at) => {
-      bytes += inputBytes > this.#limits.bodyBytesMax ? 0 : inputBytes;
-      return bytes > BYTES_PER_ROUND && at > 0;
-    });
-    return excess < 0 ? rows : rows.slice(0, excess);
   }
 
   /**
@@ -300,8 +295,10 @@ export class OutboxTaker {
     await this.#engine.propose({ kind: "keep-documents" }, removals);
   }
 
-  #apply(prefix: string, rows: readonly RowName[]): Promise<void> {
-    return prefix === STARTED ? this.#table.delete(rows) : this.#table.release(rows);
+  async #apply(prefix: string, rows: readonly RowName[]): Promise<void> {
+    if (prefix === RELEASED) return await this.#table.release(rows);
+    await this.history?.add(rows);
+    await this.#table.delete(rows);
   }
 
   #receipt(prefix: string, row: RowName): { readonly key: string; readonly text: string } {

@@ -5,6 +5,7 @@ import { reasonOf, withShownAddresses, type HealthInfo } from "@holdfast/protoco
 import type { Clock } from "../base/clock.ts";
 import type { Engine } from "../engine/engine.ts";
 import { sample, type Sample } from "../metrics/sample.ts";
+import { HistoryTable } from "./history-table.ts";
 import { readOutboxAddress } from "./outbox-address.ts";
 import { outboxConnection, type OutboxConnection } from "./outbox-connection.ts";
 import { outboxProblems } from "./outbox-problems.ts";
@@ -19,6 +20,8 @@ export type OutboxSettings = {
   readonly table: string;
   /** The delay after a poll that found no rows. */
   readonly intervalMs: number;
+  /** How long started rows stay in the history table. With the default of 0, that table is not used. */
+  readonly retentionMs?: number;
   readonly limits: RowLimits;
   /** Called after every round. */
   readonly onProblems?: (problems: HealthInfo["problems"]) => void;
@@ -51,6 +54,7 @@ export class Outbox {
   #failing: { readonly since: number; readonly lastAt: number; readonly reason: string } | undefined;
   #isRecovered = false;
   #countAt = 0;
+  #maintainHistoryAt = 0;
   #retryRefusedAt = 0;
   #wake: (() => void) | undefined;
   #isClosed = false;
@@ -60,8 +64,12 @@ export class Outbox {
     this.#clock = clock;
     this.#settings = settings;
     this.#connection = connection;
-    const table = new OutboxTable(connection, readOutboxAddress(settings.url, settings.table));
-    this.#taker = new OutboxTaker(engine, table, settings.limits);
+    const address = readOutboxAddress(settings.url, settings.table);
+    const table = new OutboxTable(connection, address);
+    const { retentionMs = 0 } = settings;
+    const history =
+      retentionMs > 0 ? { table: new HistoryTable(connection, address), retentionMs } : undefined;
+    this.#taker = new OutboxTaker(engine, table, settings.limits, history);
     this.#counter = new RowCounter(table);
     this.#openedAt = engine.now();
     engine.partitions?.serve(CHECKED_AGO, () => engine.now() - this.#taker.checkedUntil);
@@ -107,6 +115,8 @@ export class Outbox {
       if (next === "started") hasMore = true;
       if (next === "pause") this.#retryRefusedAt = now + REVIEW_MS;
     }
+    if (takes && now >= this.#maintainHistoryAt && (await this.#taker.history?.maintain()) !== true)
+      this.#maintainHistoryAt = now + REVIEW_MS;
     this.#engine.releaseKeys(this.#taker.checkedUntil);
     if (now >= this.#countAt && (await this.#counter.step()))
       this.#countAt = this.#clock.elapsed() + REVIEW_MS;
@@ -135,6 +145,7 @@ export class Outbox {
       table,
       failing: failing && { forMs: failing.lastAt - failing.since, reason: failing.reason },
       counts: this.#counter.counts,
+      rejectedHistory: this.#taker.history?.rejected,
       abandonedClaim: abandoned?.[0],
       heldMs: this.#engine.now() - Math.max(this.#openedAt, this.#taker.checkedUntil) - 2 * intervalMs,
     });

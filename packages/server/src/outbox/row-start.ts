@@ -19,6 +19,9 @@ import { eventNameOf, handlerOf, missingHandler, type Rejection } from "./reject
 import { replyKeyOf } from "./remote-rows.ts";
 import { sendRowEvent } from "./row-event.ts";
 
+/** The maximum total size of the inputs that one round reads. A single larger input is read on its own. */
+const BYTES_PER_ROUND = 8 * 1024 * 1024;
+
 export type RowLimits = Pick<
   IngressSettings,
   "bodyBytesMax" | "keyBytesMax" | "idempotencyKeyBytesMax" | "jsonDepthMax"
@@ -89,10 +92,10 @@ export async function startRow(
  * engine can start or stop accepting work in the meantime. A large row therefore waits for the earlier rows, and the later
  * rows wait for it. If an awaited start fails, the remaining rows are not started.
  */
-export async function startInOrder<T>(
+export async function startInOrder<Row extends OutboxRow, T>(
   { bodies }: EngineAccess,
-  rows: readonly OutboxRow[],
-  start: (row: OutboxRow) => Promise<T>,
+  rows: readonly Row[],
+  start: (row: Row) => Promise<T>,
 ): Promise<Array<Promise<T>>> {
   const starts: Array<Promise<T>> = [];
   let settled = 0;
@@ -108,6 +111,19 @@ export async function startInOrder<T>(
     followsLarge = isLarge;
   }
   return starts;
+}
+
+/** Returns the first rows, up to `BYTES_PER_ROUND`. */
+export function withinBytes<Row extends { readonly inputBytes: number }>(
+  rows: readonly Row[],
+  limits: RowLimits,
+): readonly Row[] {
+  let bytes = 0;
+  const excess = rows.findIndex(({ inputBytes }, at) => {
+    bytes += inputBytes > limits.bodyBytesMax ? 0 : inputBytes;
+    return bytes > BYTES_PER_ROUND && at > 0;
+  });
+  return excess < 0 ? rows : rows.slice(0, excess);
 }
 
 /**

@@ -272,7 +272,8 @@ async function outboxOf(
     return void opened.use(followOutbox(engine, engine.partitions, log.defect));
   const acceptsLargeIntegers = values["outbox.largeIntegers"] === "accept";
   const limits = { ...ingressSettings(values), acceptsLargeIntegers };
-  return await Outbox.open(engine, systemClock, { url, table, intervalMs, limits });
+  const retentionMs = values["outbox.retention"];
+  return await Outbox.open(engine, systemClock, { url, table, intervalMs, retentionMs, limits });
 }
 
 /** Runs a task now and every hour. A failure, for example on a full disk, is ignored until the next run. */

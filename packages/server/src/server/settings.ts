@@ -413,6 +413,10 @@ export const settings = {
     "Polling interval while the outbox table is empty",
     1,
   ),
+  "outbox.retention": duration(
+    0,
+    "How long copies of started rows are kept, so that a restored server can start the rows that its backup lacks. If 0, no copies are kept",
+  ),
   "outbox.largeIntegers": choice(
     "reject",
     ["reject", "accept"],

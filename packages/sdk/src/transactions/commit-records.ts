@@ -1,0 +1,147 @@
+/**
+ * Manages the `holdfast_commits` table in the user's database. A row records that the transaction with a `deduplicate` key
+ * was committed or undone. The row is written in that transaction, so it stays true when a restore removes the journal's
+ * record. The ticket still rejects late executions, which makes it safe to delete an expired row.
+ */
+import { decodeBase64, encodeBase64 } from "@holdfast/protocol";
+
+import { UsageError } from "../errors.ts";
+import type { ValuePlace } from "../replay/environment.ts";
+import { firstRow, type DatabaseAdapter } from "./database.ts";
+import type { TransactionPlan } from "./function-call.ts";
+import { defaultsOf, quoteName } from "./session-settings.ts";
+import { deleteByIds, leaveRows } from "./tickets.ts";
+
+const TABLE = "holdfast_commits";
+/** The `result` of an undone transaction. It is not valid base64. */
+const UNDONE = "!";
+/** A sweep deletes more rows than the transactions between two sweeps can insert. */
+const [USES_PER_SWEEP, ROWS_PER_SWEEP] = [100, 500];
+
+export type Deduplication = { readonly key: string; readonly retentionMs: number };
+
+export type CommitState =
+  | { readonly kind: "absent" | "undone" }
+  | { readonly kind: "committed"; readonly value: unknown };
+
+const useCounts = new WeakMap<object, number>();
+
+export class CommitRecord {
+  readonly #plan: TransactionPlan;
+  readonly #table: string;
+  readonly #id: string;
+  readonly #retentionMs: number;
+
+  private constructor(plan: TransactionPlan, table: string, id: string, retentionMs: number) {
+    this.#plan = plan;
+    this.#table = table;
+    this.#id = id;
+    this.#retentionMs = retentionMs;
+  }
+
+  /** Call this outside a transaction, because it may create the table. */
+  static async open(plan: TransactionPlan, { key, retentionMs }: Deduplication): Promise<CommitRecord> {
+    const { db, name, session } = plan;
+    const { home } = await defaultsOf(db);
+    const table = home === null ? TABLE : `${quoteName(db, home)}.${TABLE}`;
+    if (!useCounts.has(db)) await ensureTable(db, table);
+    const uses = useCounts.get(db) ?? 0;
+    if (uses % USES_PER_SWEEP === 0) deleteExpired(db, table).catch(leaveRows);
+    useCounts.set(db, uses + 1);
+    // The list and its hash are a stored format.
+    const { scope = "", service, key: objectKey, handler } = session.start;
+    const identity = new TextEncoder().encode(
+      JSON.stringify([scope, service, objectKey, handler, name, key]),
+    );
+    const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", identity));
+    const id = Array.from(digest, (byte) => byte.toString(16).padStart(2, "0")).join("");
+    return new CommitRecord(plan, table, id, retentionMs);
+  }
+
+  /** Waits for other transactions with this key, and blocks later ones until `tx` ends. A missing row is inserted as expired. */
+  async lock(tx: unknown): Promise<CommitState> {
+    const { db } = this.#plan;
+    const upsert = this.#upsert(`expires_ms = ${TABLE}.expires_ms`);
+    if (db.dialect !== "mysql")
+      return this.#stateOf(await db.query(`${upsert} RETURNING ${currentResult()}`, tx));
+    await db.query(upsert, tx);
+    return this.#stateOf(await db.query(`${this.#select()} FOR UPDATE`, tx));
+  }
+
+  async read(): Promise<CommitState> {
+    return this.#stateOf(await this.#plan.db.query(this.#select()));
+  }
+
+  /** Requires `lock`. */
+  markCommitted(value: unknown, tx: unknown): Promise<void> {
+    const { session, name } = this.#plan;
+    const root = `result of transaction ${JSON.stringify(name)}`;
+    return this.#write(encodeBase64(session.values.encode(value, root, this.#location())), tx);
+  }
+
+  /** Requires `lock`. */
+  markUndone(tx: unknown): Promise<void> {
+    return this.#write(UNDONE, tx);
+  }
+
+  async #write(result: string, tx: unknown): Promise<void> {
+    const expiresMs = Math.min(Date.now() + this.#retentionMs, Number.MAX_SAFE_INTEGER);
+    await this.#plan.db.query(this.#upsert(`expires_ms = ${expiresMs}, result = '${result}'`), tx);
+  }
+
+  /** Unlike an UPDATE, an upsert never scans a small table, which would conflict with unrelated transactions. */
+  #upsert(assignments: string): string {
+    const onConflict =
+      this.#plan.db.dialect === "mysql" ? "DUPLICATE KEY UPDATE" : "CONFLICT (id) DO UPDATE SET";
+    return `INSERT INTO ${this.#table} (id, expires_ms) VALUES ('${this.#id}', 0) ON ${onConflict} ${assignments}`;
+  }
+
+  #select(): string {
+    return `SELECT ${currentResult()} FROM ${this.#table} WHERE id = '${this.#id}'`;
+  }
+
+  #location(): ValuePlace {
+    return { kind: "step", journal: this.#id, completionId: 0 };
+  }
+
+  #stateOf(rows: readonly unknown[]): CommitState {
+    const { result } = (firstRow(rows) ?? { result: null }) as { readonly result?: unknown };
+    if (result === null) return { kind: "absent" };
+    if (result === UNDONE) return { kind: "undone" };
+    const bytes = typeof result === "string" ? decodeBase64(result) : undefined;
+    if (bytes === undefined)
+      throw new UsageError(`A row in ${TABLE} has an invalid value in its "result" column.`);
+    return { kind: "committed", value: this.#plan.session.environment.codec.decode(bytes, this.#location()) };
+  }
+}
+
+/** An expired row counts as absent, so that results do not depend on when the sweep runs. */
+function currentResult(): string {
+  return `CASE WHEN expires_ms > ${Date.now()} THEN result END AS result`;
+}
+
+/** Creates the table only if it cannot be read, because the database user may lack the privilege to create tables. */
+async function ensureTable(db: DatabaseAdapter<unknown>, table: string): Promise<void> {
+  const exists = (): Promise<boolean> =>
+    db.query(`SELECT id FROM ${table} WHERE 1 = 0`).then(
+      () => true,
+      () => false,
+    );
+  if (await exists()) return;
+  const [text, engine] = db.dialect === "mysql" ? ["longtext", " ENGINE=InnoDB"] : ["text", ""];
+  const columns = `id varchar(64) PRIMARY KEY, expires_ms bigint NOT NULL, result ${text}, UNIQUE (expires_ms, id)`;
+  try {
+    await db.query(`CREATE TABLE IF NOT EXISTS ${table} (${columns})${engine}`);
+  } catch (error) {
+    // In PostgreSQL, only one of several concurrent statements succeeds.
+    if (!(await exists())) throw error;
+  }
+}
+
+/** Deletes by primary key, because MySQL would lock the range into which other transactions insert. */
+async function deleteExpired(db: DatabaseAdapter<unknown>, table: string): Promise<void> {
+  const isExpired = `expires_ms <= ${Date.now()}`;
+  const rows = await db.query(`SELECT id FROM ${table} WHERE ${isExpired} LIMIT ${ROWS_PER_SWEEP}`);
+  const ids = rows.map((row) => (row as { readonly id: string }).id).filter((id) => /^[0-9a-f]+$/.test(id));
+  if (ids.length > 0) await db.query(`${deleteByIds(db, table, ids)} AND ${isExpired}`);
+}

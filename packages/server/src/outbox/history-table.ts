@@ -1,0 +1,141 @@
+/**
+ * The SQL statements for the table that retains copies of started outbox rows. A copy is written once and never changed.
+ * Its `engine_id`, `run_id` and `batch` are the parts of a claim that the engine recorded after it had started the row.
+ */
+
+import type { Dialect, OutboxAddress } from "./outbox-address.ts";
+import type { OutboxConnection } from "./outbox-connection.ts";
+import {
+  among,
+  isMissingTable,
+  listedRow,
+  literal,
+  qualifiedName,
+  ROWS_PER_ROUND,
+  SQL,
+  textOf,
+  TEXTS,
+  unlessBlank,
+  type OutboxRow,
+  type RowName,
+} from "./outbox-table.ts";
+
+const COPIED = "handler, object_key, scope, idempotency_key, delay, limit_key, queue";
+
+/** IDs must not be reused, because the log refers to them. */
+const ID_COLUMN: Readonly<Record<Dialect, string>> = {
+  postgres: "bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY",
+  mysql: "bigint AUTO_INCREMENT PRIMARY KEY",
+  sqlite: "integer PRIMARY KEY AUTOINCREMENT",
+};
+
+export type HistoryEntry = RowName & {
+  readonly historyId: string;
+  readonly batch: number;
+  readonly inputBytes: number;
+};
+
+export class HistoryTable {
+  readonly #connection: OutboxConnection;
+  readonly #dialect: Dialect;
+  readonly #outbox: string;
+  readonly #table: string;
+
+  constructor(connection: OutboxConnection, address: OutboxAddress) {
+    this.#connection = connection;
+    this.#dialect = address.dialect;
+    this.#outbox = qualifiedName(address);
+    this.#table = qualifiedName({ ...address, table: `${address.table}_history` });
+  }
+
+  async ensure(): Promise<void> {
+    try {
+      await this.#connection.query(`SELECT id FROM ${this.#table} WHERE 1 = 0`);
+    } catch (error) {
+      if (!isMissingTable(error)) throw error;
+      const [text, options] =
+        this.#dialect === "mysql" ? ["longtext", " ENGINE=InnoDB CHARACTER SET utf8mb4"] : ["text", ""];
+      await this.#connection.query(
+        `CREATE TABLE IF NOT EXISTS ${this.#table} (id ${ID_COLUMN[this.#dialect]}, ${TEXTS}, input ${text}, ` +
+          "row_id bigint, claim varchar(100), engine_id varchar(36), run_id varchar(36), batch bigint, created_ms bigint, started_ms bigint, " +
+          `UNIQUE (row_id, claim), UNIQUE (engine_id, run_id, batch, id), UNIQUE (engine_id, started_ms, id))${options}`,
+      );
+    }
+  }
+
+  /** Copies at most `ROWS_PER_ROUND` rows that have the same claim. A row that already has a copy is skipped. */
+  async add(ids: readonly string[], claim: string, batchClaim: string, now: number): Promise<void> {
+    const [engine = "", run = "", batch] = batchClaim.split(":");
+    const { text, ageMs } = SQL[this.#dialect];
+    const skip =
+      this.#dialect === "mysql" ? `DUPLICATE KEY UPDATE batch = ${this.#table}.batch` : "CONFLICT DO NOTHING";
+    await this.#connection.query(
+      `INSERT INTO ${this.#table} (${COPIED}, input, row_id, claim, engine_id, run_id, batch, created_ms, started_ms) ` +
+        `SELECT ${COPIED}, CAST(input AS ${text}), id, claim, ${literal(engine)}, ${literal(run)}, ${Number(batch)}, ` +
+        `round(${now} - coalesce(${ageMs}, 0)), ${Math.round(now)} ` +
+        `FROM ${this.#outbox} WHERE ${among(ids)} AND claim = ${literal(claim)} ORDER BY id ON ${skip}`,
+    );
+  }
+
+  /** Lists the runs of an engine, with one index lookup for each. */
+  async *runs(engine: string): AsyncGenerator<string> {
+    for (let after = ""; ;) {
+      const [row = []] = await this.#connection.query(
+        `SELECT run_id FROM ${this.#table} WHERE engine_id = ${literal(engine)} ${after} ORDER BY run_id LIMIT 1`,
+      );
+      const run = textOf(row[0]);
+      if (run === undefined) return;
+      yield run;
+      after = `AND run_id > ${literal(run)}`;
+    }
+  }
+
+  /** Lists the rows of the next complete batches of a run. */
+  async listAfter(engine: string, run: string, batch: number): Promise<HistoryEntry[]> {
+    const { text, inputBytes } = SQL[this.#dialect];
+    const rows = await this.#connection.query(
+      `SELECT CAST(id AS ${text}) AS id_text, CAST(row_id AS ${text}), claim, batch, ${inputBytes} FROM ${this.#table} ` +
+        `WHERE engine_id = ${literal(engine)} AND run_id = ${literal(run)} AND batch > ${batch} ORDER BY batch, id LIMIT ${ROWS_PER_ROUND + 1}`,
+    );
+    const entries = rows.map(([historyId, id, claim, number, bytes]) => ({
+      historyId: String(historyId),
+      id: String(id),
+      claim: textOf(claim) ?? "",
+      batch: Number(number),
+      inputBytes: Number(bytes),
+    }));
+    return entries.filter((entry) => entry.batch !== entries[ROWS_PER_ROUND]?.batch);
+  }
+
+  /** Reads rows as they were in the outbox, in the order in which they were started. */
+  async read(
+    historyIds: readonly string[],
+    bytesMax: number,
+    now: number,
+  ): Promise<Array<OutboxRow & { readonly historyId: string }>> {
+    const { text, inputBytes } = SQL[this.#dialect];
+    const rows = await this.#connection.query(
+      `SELECT CAST(row_id AS ${text}), ${inputBytes}, claim, NULL, ${COPIED}, CASE WHEN ${inputBytes} <= ${bytesMax} THEN input END, ` +
+        `created_ms, CAST(id AS ${text}) AS id_text FROM ${this.#table} WHERE ${among(historyIds)} ORDER BY id`,
+    );
+    return rows.map((values) => {
+      const row = listedRow(values);
+      const [delay, limitKey, queue, input, createdMs, historyId = ""] = values.slice(-6).map(unlessBlank);
+      const ageMs = Math.max(0, now - Number(createdMs));
+      return { ...row, claim: row.claim ?? "", delay, limitKey, queue, input, ageMs, historyId };
+    });
+  }
+
+  /** Deletes one page of the rows that the engine started before `time`. Resolves with true if more may remain. */
+  async deleteBefore(engine: string, time: number): Promise<boolean> {
+    const rows = await this.#connection.query(
+      `SELECT CAST(id AS ${SQL[this.#dialect].text}) FROM ${this.#table} ` +
+        `WHERE engine_id = ${literal(engine)} AND started_ms < ${Math.round(time)} LIMIT ${ROWS_PER_ROUND}`,
+    );
+    if (rows.length > 0)
+      await this.#connection.query(
+        `DELETE FROM ${this.#table} WHERE ${among(rows.map(([id]) => String(id)))}`,
+      );
+    return rows.length === ROWS_PER_ROUND;
+  }
+}
