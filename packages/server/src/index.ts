@@ -68,6 +68,7 @@ export { Engine, type EngineLimits, type EngineOptions } from "./engine/engine.t
 export { logTo } from "./logging/line-writer.ts";
 export type { LogFields, LogLevel, LogLine } from "./logging/log-line.ts";
 export { superviseQueries } from "./query/query-supervisor.ts";
+export { rehearse, type Rehearsal } from "./rehearsal/rehearse.ts";
 export { loadConfig, type Config, type ConfigInput, type LoadedConfig } from "./server/config.ts";
 export { copyToDirectory, copyToShared, type Copied, type CopyOptions } from "./server/partitioned-copy.ts";
 export type { ClusterPart, RunningServer, ServerOptions } from "./server/running-server.ts";

@@ -104,14 +104,28 @@ const NO_STORE: OpenedStore = {
  * Inspects a data directory. Throws only if `directory` has neither a log nor a checkpoint, if its log has moved to a
  * shared log, or if one of its paths has the wrong file type. All other problems are listed in the report.
  */
-export async function inspectDataDirectory(directory: string): Promise<DataDirectoryReport> {
+export function inspectDataDirectory(directory: string): Promise<DataDirectoryReport> {
+  return inspectTables(directory);
+}
+
+/** Like `inspectDataDirectory`. `onTables` receives the tables of each readable partition, which are valid only during the call. */
+export async function inspectTables(
+  directory: string,
+  onTables?: (tables: Tables) => void,
+): Promise<DataDirectoryReport> {
   requireNoObstacle(directory);
   requireLayoutFile(directory);
   const layout = readLayout(directory);
-  return layout === undefined ? inspectPartition(directory) : inspectPartitions(directory, layout);
+  return layout === undefined
+    ? inspectPartition(directory, onTables)
+    : inspectPartitions(directory, layout, onTables);
 }
 
-async function inspectPartitions(directory: string, stored: StoredLayout): Promise<DataDirectoryReport> {
+async function inspectPartitions(
+  directory: string,
+  stored: StoredLayout,
+  onTables: ((tables: Tables) => void) | undefined,
+): Promise<DataDirectoryReport> {
   const { generation: _generation, ...layout } = stored;
   const lock = isWritable(directory) ? await tryLock(directory) : NO_LOCK;
   try {
@@ -122,7 +136,10 @@ async function inspectPartitions(directory: string, stored: StoredLayout): Promi
       attempt(problems, "The directory cannot be read", () => requirePartitionData(path));
       partitions.push(
         problems.length === 0
-          ? await inspectPartition(path, (tables) => ends.set(partition, linkEndsOf(tables)))
+          ? await inspectPartition(path, (tables) => {
+              ends.set(partition, linkEndsOf(tables));
+              onTables?.(tables);
+            })
           : {
               directory: path,
               inUseBy: undefined,

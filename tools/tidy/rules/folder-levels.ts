@@ -16,6 +16,7 @@ type Level = readonly [name: string, contents: string];
 export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
   "packages/server": [
     ["embedded", "The embedded engine: `Holdfast.open` and `createTestEngine`"],
+    ["rehearsal", "Loads restored data without an engine, and reports what a start would do"],
     ["supervisor", "Runs one process for each partition, and passes connections to them"],
     ["server", "`startServer`, which reads the settings and serves the lower layers on two ports"],
     ["cluster", "Leader election, followers and request forwarding for a shared log"],

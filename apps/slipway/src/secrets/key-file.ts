@@ -36,9 +36,23 @@ export function openKeyFile(path: string, externalKey?: Uint8Array): Installatio
     store(path, key);
     return { key, salt: "" };
   }
+  const installation = keyOf(path, content, externalKey);
+  return externalKey !== undefined && content.length === KEY_BYTES
+    ? storeReference(path, installation)
+    : installation;
+}
+
+/** Throws `SecretsKeyError` unless the key of an existing installation is usable. Writes nothing. */
+export function checkKeyFile(path: string, externalKey?: Uint8Array): void {
+  const content = readIfPresent(path);
+  if (content === undefined) throw new SecretsKeyError(`${path} is missing. Restore it from a backup.`);
+  keyOf(path, content, externalKey);
+}
+
+function keyOf(path: string, content: Buffer, externalKey: Uint8Array | undefined): InstallationKey {
   if (content.length === KEY_BYTES) {
     if (externalKey === undefined) return { key: content, salt: "" };
-    if (content.equals(externalKey)) return storeReference(path, { key: externalKey, salt: "" });
+    if (content.equals(externalKey)) return { key: externalKey, salt: "" };
     throw new SecretsKeyError(
       `--secrets-key-file differs from the key of this data directory. Use a copy of ${path}, or remove the setting.`,
     );

@@ -8,11 +8,13 @@ import { hasPartitions } from "@holdfast/server/partitions";
 import type { RunningSupervisor } from "@holdfast/server/supervisor";
 
 import { defineCommand, type Command } from "../command.ts";
+import { ExitCode } from "../exit-code.ts";
 import { failureLines, failureOf } from "../failure.ts";
 import type { Output } from "../output/output.ts";
 import { tuneGarbageCollector } from "../server/garbage-collector.ts";
 import { logSink } from "../server/log-sink.ts";
 import { registerWhenReachable } from "../server/register-when-reachable.ts";
+import { reportRehearsal } from "../server/rehearsal-report.ts";
 import { configOf, serverOptions } from "../server/server-options.ts";
 import { exitCodeOfFailure, startFailure } from "../server/start-failure.ts";
 import { stopSignal, untilAborted } from "../server/stop-signal.ts";
@@ -31,6 +33,7 @@ export const serve: Command = defineCommand({
       value: "N",
       help: "number of partitions (preview: docs/operations/partitions.md)",
     },
+    rehearse: { type: "boolean", help: "load restored or copied data, show what a start would do, and exit" },
     "service-url": {
       type: "string",
       value: "URL",
@@ -57,6 +60,7 @@ export const serve: Command = defineCommand({
   ],
   async run({ options, out, environment }) {
     const config = configOf(options, environment);
+    if (options.rehearse) return await reportRehearsal(config, out);
     const isWatched = environment.stderr.isTTY === true;
     using stop = stopSignal(() => {
       if (isWatched) out.note("Stopping. Press Ctrl-C again to stop immediately.");
@@ -93,6 +97,7 @@ export const serve: Command = defineCommand({
     await Promise.all(registered);
     await server.close();
     if (out.isJson) out.jsonLine({ event: "stopped" });
+    return ExitCode.ok;
   },
 });
 

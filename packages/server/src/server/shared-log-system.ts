@@ -116,9 +116,13 @@ export function reporting(entries: EntryStore): EntryStore {
 
 /**
  * Connects to the shared log at `address`, or to the log of one of its partitions. Rejects with `LogUnreachableError`, or
- * with `config-invalid` and a suggested fix.
+ * with `config-invalid` and a suggested fix. A missing log is created unless `mustExist` is set.
  */
-export async function openEntries(address: string, partition?: number): Promise<EntryStore> {
+export async function openEntries(
+  address: string,
+  partition?: number,
+  { mustExist = false }: { readonly mustExist?: boolean } = {},
+): Promise<EntryStore> {
   const scheme = /^\s*([a-z]+:)\/\//i.exec(address)?.[1]?.toLowerCase() ?? "";
   const system = SYSTEMS.find(({ schemes }) => schemes.includes(scheme));
   if (system === undefined) {
@@ -129,6 +133,11 @@ export async function openEntries(address: string, partition?: number): Promise<
     );
   }
   try {
+    if (mustExist)
+      return await system.open(address, partition === undefined ? "" : `_p${partition}`, (suffixes) => {
+        const name = partition === undefined ? "shared log" : `log of partition ${partition}`;
+        if (!suffixes.includes("")) throw invalid(`No ${name} exists at this address`, "Check log.url.");
+      });
     return await (partition === undefined
       ? openMainLog((inspect) => system.open(address, "", inspect))
       : system.open(address, `_p${partition}`));

@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from "node:util";
 
 import { evenLayout, type Layout } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
-import { type EntryStore, putMarker, readMarker, USED } from "@holdfast/storage/shared";
+import { type EntryStore, type PartitionMarker, putMarker, readMarker, USED } from "@holdfast/storage/shared";
 
 import { identityKey, identityKeyPath } from "../invoker/identity-key.ts";
 import type { ServerLog } from "../logging/server-log.ts";
@@ -147,18 +147,8 @@ export async function joinPartitioned(
       (await putMarker(entries, evenLayout(count, pinned), false)) ??
       (await readMarker(entries));
     if (marker === undefined) throw otherCount(1, count);
-    const { layout, isCopy } = marker;
-    if (layout.count !== count) throw otherCount(layout.count, count);
-    if (sources["partitions.pinned"] !== "default" && !isDeepStrictEqual(layout.pinned, pinned))
-      throw invalid(
-        `The shared log has the pinned services [${layout.pinned.join(", ")}], but the settings specify [${pinned.join(", ")}]`,
-        "Remove partitions.pinned.",
-      );
-    if (isCopy && (await entries.recall(COPIED)) === undefined)
-      throw invalid(
-        "The copy into this shared log is incomplete",
-        "Wait for holdfast log copy, or repeat it.",
-      );
+    const { layout } = marker;
+    await requireMatchingMarker(entries, marker, { values, sources });
     const { secret } = await agreeOnSecret(entries, data);
     await requirePartitionLogs(entries, address, count);
     await agreeOnIdentity(entries, data);
@@ -168,7 +158,25 @@ export async function joinPartitioned(
   return joined;
 }
 
-function otherCount(stored: number, wanted: number): HoldfastError {
+/** Rejects unless the partitions are complete and have the layout that the settings specify. */
+export async function requireMatchingMarker(
+  entries: EntryStore,
+  { layout, isCopy }: PartitionMarker,
+  { values, sources }: Pick<LoadedConfig, "values" | "sources">,
+): Promise<void> {
+  const count = values["partitions.count"];
+  const pinned = [...new Set(values["partitions.pinned"])].toSorted();
+  if (layout.count !== count) throw otherCount(layout.count, count);
+  if (sources["partitions.pinned"] !== "default" && !isDeepStrictEqual(layout.pinned, pinned))
+    throw invalid(
+      `The shared log has the pinned services [${layout.pinned.join(", ")}], but the settings specify [${pinned.join(", ")}]`,
+      "Remove partitions.pinned.",
+    );
+  if (isCopy && (await entries.recall(COPIED)) === undefined)
+    throw invalid("The copy into this shared log is incomplete", "Wait for holdfast log copy, or repeat it.");
+}
+
+export function otherCount(stored: number, wanted: number): HoldfastError {
   return invalid(
     `The shared log has ${stored} ${stored === 1 ? "partition" : "partitions"}, but the settings specify ${wanted}`,
     `Start the server with --partitions ${stored}. To add partitions, see docs/operations/partitions.md.`,

@@ -35,7 +35,7 @@ export function openLayout(config: LoadedConfig): StoredLayout {
   return layout;
 }
 
-function layoutFor({ values, sources }: LoadedConfig): StoredLayout {
+export function layoutFor({ values, sources }: LoadedConfig): StoredLayout {
   const { data, "partitions.count": count } = values;
   const pinned = [...new Set(values["partitions.pinned"])].toSorted();
   const stored = readLayout(data);

@@ -25,6 +25,7 @@ import type { Runner } from "../runner.ts";
 interface StartOptions extends GivenSettings {
   readonly once?: boolean;
   readonly keepApps?: boolean;
+  readonly rehearse?: boolean;
 }
 
 const KEEP_APPS = ["--keep-apps", "keep applications running when Slipway stops"] as const;
@@ -49,6 +50,7 @@ export function addStart(program: Command, run: Runner): void {
       "Start the server without deploying an application. Use this command with a service manager.",
     )
     .option(...KEEP_APPS)
+    .option("--rehearse", "load restored or copied data, show what a start would do, and exit")
     .action(run((context) => start(context, context.options as StartOptions, "nothing")));
   program
     .command("end-apps")
@@ -97,6 +99,8 @@ async function start(
 ): Promise<ExitCode> {
   const { caller } = context;
   const config = readConfig(options, caller.environment, caller.folder);
+  if (options.rehearse === true)
+    return (await import("../rehearsal-report.ts")).reportRehearsal(context, config);
   if (config.applications === "images" && deploy !== "nothing")
     throw new UsageError(
       `--applications images does not allow deploying a directory. Run: ${caller.program} serve`,

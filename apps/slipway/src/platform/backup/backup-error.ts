@@ -11,6 +11,7 @@ export class BackupError extends Error {
     | "backup_damaged"
     | "backup_too_new"
     | "backup_failed"
+    | "rehearsal_failed"
     | "restore_refused"
     | "restore_failed"
     | "restore_unfinished";

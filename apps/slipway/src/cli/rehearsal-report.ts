@@ -1,0 +1,41 @@
+/** Runs `slipway serve --rehearse` and prints its report. */
+
+import { shownLine } from "@holdfast/ui/text";
+
+import { rehearsePlatform, type PlatformRehearsal } from "../platform/backup/rehearsal.ts";
+import type { Config } from "../platform/config.ts";
+import type { CommandContext } from "./command-context.ts";
+import { ExitCode } from "./exit-code.ts";
+
+export async function reportRehearsal(context: CommandContext, config: Config): Promise<ExitCode> {
+  const report = await rehearsePlatform(config);
+  context.answer(report, () => format(report));
+  return report.problems.length === 0 ? ExitCode.ok : ExitCode.failed;
+}
+
+function format(report: PlatformRehearsal): string {
+  const sections = {
+    "A start would take over these deployments": report.deployments.map(
+      ({ project, environment, number, status }) => `${project} ${environment} #${number}: ${status}`,
+    ),
+    "A start would take over these workflows": report.invocations.map(
+      ({ handler, status, count }) => `${handler}: ${count} ${status}`,
+    ),
+    "These projects are scheduled for deletion": report.deletions.map(
+      ({ project, dueAt }) => `${project}: due ${dueAt}`,
+    ),
+    "A start would delete the Kubernetes objects of this installation's other deployments":
+      report.kubernetes.map(({ name, namespace }) => `region ${name}, namespace ${namespace}`),
+    "A start would write to these systems": report.destinations.map(
+      ({ setting, address }) => `${setting}: ${address}`,
+    ),
+    "The data is damaged, so this report may be incomplete": report.problems,
+  };
+  return [
+    "Rehearsal: nothing was started or changed.",
+    `  Newest workflow record: ${report.lastRecordAt ?? "unknown"}`,
+    ...Object.entries(sections).flatMap(([heading, lines]) =>
+      lines.length === 0 ? [] : ["", heading, ...lines.map((line) => `  ${shownLine(line)}`)],
+    ),
+  ].join("\n");
+}

@@ -1,0 +1,91 @@
+/**
+ * Loads a server's data and reports what a start would do. A rehearsal builds only the state machine, which has no I/O. It has
+ * no engine, listener or cluster member, so it cannot run a handler, acknowledge a request or become the leader.
+ */
+
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+
+import type { Tables } from "@holdfast/engine";
+import { HoldfastError, shownAddress } from "@holdfast/protocol";
+import { DirectoryLockedError, readLayout } from "@holdfast/storage/data-directory";
+import { inspectTables } from "@holdfast/storage/doctor";
+
+import { readReceivers } from "../alerts/receivers.ts";
+import { parseClusters } from "../kafka/configured-clusters.ts";
+import { checkOutbox } from "../outbox/outbox.ts";
+import { IdSecret } from "../partition/id-secret.ts";
+import type { Config, LoadedConfig } from "../server/config.ts";
+import { invalid } from "../server/log-copy.ts";
+import { hasPartitions, layoutFor } from "../server/stored-layout.ts";
+import { combinePartitions, pendingWorkOf, type PendingWork } from "./pending-work.ts";
+import { replaySharedLog, type Replayed } from "./replay-shared-log.ts";
+
+export type Rehearsal = PendingWork &
+  Replayed & {
+    /** The configured systems that a start would write to, without their credentials. */
+    readonly destinations: ReadonlyArray<{ readonly setting: string; readonly address: string }>;
+  };
+
+const ADDRESS_SETTINGS = [
+  "log.url",
+  "cluster.checkpoints",
+  "outbox.url",
+  "backup.to",
+  "tracing.endpoint",
+] as const;
+
+/** Changes no data. Rejects with the errors of `startServer`, and with `config-invalid` if there is no data. */
+export async function rehearse(config: LoadedConfig): Promise<Rehearsal> {
+  const { values } = config;
+  if (values["outbox.url"] !== "")
+    await checkOutbox({ url: values["outbox.url"], table: values["outbox.table"] });
+  const destinations = destinationsOf(values);
+  const clusters = parseClusters(values["kafka.clusters"]);
+  const secret = new IdSecret(values["ids.secret"], values["ids.formerSecret"]);
+  const work: PendingWork[] = [];
+  const failures: HoldfastError[] = [];
+  const onTables = (tables: Tables): void => {
+    try {
+      secret.requireFor(tables);
+      work.push(pendingWorkOf(tables, clusters, Date.now()));
+    } catch (error) {
+      // The inspection of a directory would report a wrong setting as damage.
+      if (!(error instanceof HoldfastError)) throw error;
+      failures.push(error);
+    }
+  };
+  const replayed = await (values["log.url"] === "" ? replayDirectory : replaySharedLog)(config, onTables);
+  if (failures[0] !== undefined) throw failures[0];
+  const warnings = [...config.warnings, ...replayed.warnings];
+  return { ...replayed, warnings, ...combinePartitions(work), destinations };
+}
+
+async function replayDirectory(config: LoadedConfig, onTables: (tables: Tables) => void): Promise<Replayed> {
+  const { data } = config.values;
+  if (
+    readLayout(data) === undefined &&
+    !["log", "checkpoint.db"].some((name) => existsSync(join(data, name)))
+  )
+    throw invalid(`There is no data in ${data}`, "Restore a backup into the directory first.");
+  // With existing data, this only compares the layout with the settings.
+  if (hasPartitions(config)) layoutFor(config);
+  const { inUseBy, problems, partitions } = await inspectTables(data, onTables);
+  if (inUseBy !== undefined) throw new DirectoryLockedError(data, undefined);
+  return { partitions: partitions?.length ?? 1, problems, warnings: [] };
+}
+
+function destinationsOf(values: Config): Rehearsal["destinations"] {
+  const receivers = readReceivers(values["incidents.webhook"], values["incidents.receivers"]);
+  return [
+    ...ADDRESS_SETTINGS.filter((setting) => values[setting] !== "").map((setting) => ({
+      setting,
+      address: shownAddress(values[setting]),
+    })),
+    // Any part of a receiver's URL can be a secret.
+    ...receivers.map(({ name, format }) => ({
+      setting: "incidents.receivers",
+      address: `${name} (${format})`,
+    })),
+  ];
+}

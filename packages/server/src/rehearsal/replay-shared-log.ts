@@ -1,0 +1,113 @@
+/** Rebuilds the tables of a shared log in a temporary directory, as a server with an empty data directory would. */
+
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+
+import {
+  checkLinks,
+  checkTables,
+  decodeRecords,
+  linkEndsOf,
+  Partition,
+  Tables,
+  type LinkEnds,
+} from "@holdfast/engine";
+import { reasonOf } from "@holdfast/protocol";
+import { type EntryStore, LogMovedError, readMarker, SharedLog } from "@holdfast/storage/shared";
+
+import { backupFiles } from "../backup/backup-place.ts";
+import {
+  checkpointOwner,
+  CheckpointsUnavailableError,
+  type CheckpointStorage,
+} from "../cluster/checkpoint-storage.ts";
+import { openReplica, replicaDirectory } from "../cluster/replica.ts";
+import { EDITION } from "../server/cluster-server.ts";
+import type { Config, LoadedConfig } from "../server/config.ts";
+import { invalid } from "../server/log-copy.ts";
+import { partitionConfig } from "../server/partition-config.ts";
+import { LogUnreachableError, openEntries, reporting } from "../server/shared-log-system.ts";
+import { otherCount, requireMatchingMarker } from "../server/shared-partitions.ts";
+import { readOnlyEntries, readOnlyFiles } from "./read-only-storage.ts";
+
+export type Replayed = {
+  readonly partitions: number;
+  /** Damage and inconsistencies in the data. */
+  readonly problems: readonly string[];
+  readonly warnings: readonly string[];
+};
+
+/** Calls `onTables` for each partition, in order. The tables are valid only during the call. */
+export async function replaySharedLog(
+  config: LoadedConfig,
+  onTables: (tables: Tables) => void,
+): Promise<Replayed> {
+  const { "log.url": url, "partitions.count": count } = config.values;
+  await using opened = new AsyncDisposableStack();
+  const open = async (partition?: number): Promise<EntryStore> => {
+    const entries = await openEntries(url, partition, { mustExist: true });
+    return opened.adopt(readOnlyEntries(reporting(entries)), (each) => each.close());
+  };
+  const main = await open();
+  const marker = await readMarker(main);
+  if (marker !== undefined) await requireMatchingMarker(main, marker, config);
+  else if (count > 1) throw otherCount(1, count);
+  const problems: string[] = [];
+  const warnings: string[] = [];
+  const links = new Map<number, LinkEnds>();
+  const tails = new Map<EntryStore, number>();
+  for (let partition = 0; partition < count; partition++) {
+    await using replica = new AsyncDisposableStack();
+    const entries = marker === undefined ? main : await open(partition);
+    const { values } =
+      marker === undefined ? config : partitionConfig(config, { ...marker.layout, partition }, {});
+    const { tables, tail } = await replay(entries, values, (text) => warnings.push(text), replica);
+    onTables(tables);
+    problems.push(...checkTables(tables).problems.map(({ subject, problem }) => `${subject} ${problem}`));
+    links.set(partition, linkEndsOf(tables));
+    tails.set(entries, tail);
+  }
+  const grown = await Promise.all(
+    Array.from(tails, async ([entries, tail]) => (await entries.range()).last > tail),
+  );
+  // The partitions of a live log were read at different times, so their messages cannot be compared.
+  if (grown.includes(true))
+    warnings.push("A running server is writing to this log. A start would join its cluster");
+  else if (marker !== undefined) problems.push(...checkLinks(marker.layout, links));
+  return { partitions: count, problems, warnings };
+}
+
+async function replay(
+  entries: EntryStore,
+  values: Config,
+  onNotice: (message: string) => void,
+  opened: AsyncDisposableStack,
+): Promise<{ readonly tables: Tables; readonly tail: number }> {
+  const log = await SharedLog.open({ store: entries, writer: "rehearsal", edition: EDITION });
+  if (log.end.kind === "moved") throw new LogMovedError(`The log has moved to ${log.end.writer}`);
+  if (log.tail() === 0) throw invalid("The shared log at this address is empty");
+  const directory = mkdtempSync(join(tmpdir(), "holdfast-rehearsal-"));
+  opened.defer(() => rmSync(directory, { recursive: true, force: true }));
+  const place = replicaDirectory(directory, onNotice);
+  const storage = { backend: entries.files, bucket: bucketOf(values) };
+  const store = await openReplica({ place, log, storage, onNotice }).catch((error: unknown) => {
+    if (!(error instanceof CheckpointsUnavailableError)) throw error;
+    throw new LogUnreachableError(`The shared checkpoints cannot be read: ${reasonOf(error.cause)}`, {
+      cause: error,
+    });
+  });
+  opened.defer(() => store.close());
+  const tables = new Tables(store);
+  const partition = new Partition(tables);
+  for await (const { payload } of log.read(store.appliedPosition() + 1))
+    for (const record of decodeRecords(payload)) partition.apply(record);
+  return { tables, tail: log.tail() };
+}
+
+function bucketOf(values: Config): CheckpointStorage["bucket"] {
+  const { "cluster.checkpoints": address, "backup.endpoint": endpoint, "backup.region": region } = values;
+  if (address === "") return undefined;
+  const files = readOnlyFiles(backupFiles(address, { endpoint, region, environment: process.env }));
+  return { files, owner: checkpointOwner(values["log.url"]) };
+}
