@@ -84,3 +84,9 @@ export class Fitness {
     this.#stop();
   }
 }
+
+/** Returns the CPU time that this process has used, in ms. */
+export function processorMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1_000;
+}

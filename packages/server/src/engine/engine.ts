@@ -238,7 +238,6 @@ export class Engine implements EngineAccess {
     this.#retention.start();
   }
 
-  /** See `Invoker.quiesce`. */
   quiesce(ms: number): Promise<boolean> {
     return this.#invoker.quiesce(ms);
   }

@@ -56,6 +56,7 @@ import { logFailure, logSent } from "./failure-reports.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
 import { JournalBudget } from "./journal-budget.ts";
 import { isHeldByPause, mustRetryInTurn } from "./limited-attempts.ts";
+import { waitForSteps } from "./quiesce.ts";
 import { RestingKeys } from "./resting-keys.ts";
 import { SessionOpener } from "./session-opener.ts";
 import { silentIds } from "./silent-attempts.ts";
@@ -544,25 +545,8 @@ export class Invoker implements AttemptEffects {
    * close the engine. Otherwise, work continues and no step was interrupted.
    */
   async quiesce(ms: number): Promise<boolean> {
-    const { clock } = this.#options;
-    const began = clock.elapsed();
-    const isInStep = (attempt: AttemptSession): boolean => this.#watch.isExecutingStep(attempt);
-    const attempts = (): AttemptSession[] => Array.from(this.#attempts.values());
-    if (attempts().some((attempt) => attempt.silentMs(began) >= ms && isInStep(attempt))) return false;
     this.#isQuiescing = true;
-    const asked = new Set<AttemptSession>();
-    while (!this.#closed && clock.elapsed() - began < ms) {
-      // Other transports may report a step only after it has ended, so their attempts must end or suspend.
-      const busy = attempts().filter((attempt) => !attempt.handsOver || isInStep(attempt));
-      if (busy.length === 0) return true;
-      for (const attempt of busy) {
-        if (asked.has(attempt) || isInStep(attempt) || attempt.silentMs(clock.elapsed()) < DRAIN_SILENCE_MS)
-          continue;
-        asked.add(attempt);
-        attempt.session?.requestSuspend();
-      }
-      await new Promise<void>((resolve) => void clock.after(DRAIN_LOOK_MS, resolve));
-    }
+    if (await waitForSteps(this.#attempts, this.#watch, this.#options.clock, ms)) return true;
     this.#isQuiescing = false;
     if (!this.#closed) this.#makeRoom();
     return false;

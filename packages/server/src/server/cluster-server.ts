@@ -21,7 +21,7 @@ import { systemClock } from "../base/clock.ts";
 import { diskSpace } from "../base/disk-use.ts";
 import { iso } from "../base/shown-time.ts";
 import { checkpointOwner, verifyCheckpoint, type CheckpointStorage } from "../cluster/checkpoint-storage.ts";
-import { Fitness } from "../cluster/fitness.ts";
+import { Fitness, processorMs } from "../cluster/fitness.ts";
 import { forwarding, receiveForwarded } from "../cluster/forwarding.ts";
 import { checkBeforeHandover } from "../cluster/handover-check.ts";
 import { noteEntry, requireLastEntry } from "../cluster/last-entry.ts";
@@ -31,7 +31,6 @@ import { LogRepair } from "../cluster/log-repair.ts";
 import { DAMAGE_ADVICE, healthOf, isLogDamage } from "../cluster/member-status.ts";
 import { Member, type Standby } from "../cluster/member.ts";
 import { outOfReach, writerOf, type Node } from "../cluster/node.ts";
-import type { PartitionPeers } from "../cluster/partition-peers.ts";
 import { PeerClient, PeerServer, type PeerHandler } from "../cluster/peer-link.ts";
 import { fetchPendingBytes, servePendingBytes } from "../cluster/pending-append.ts";
 import { openReplica, replicaDirectory } from "../cluster/replica.ts";
@@ -45,10 +44,11 @@ import { sendError } from "../http/response.ts";
 import { ProcessMeter } from "../metrics/process-meter.ts";
 import { sample, type Sample } from "../metrics/sample.ts";
 import { Completions } from "../partition/completions.ts";
+import { openListeners } from "./cluster-listeners.ts";
 import { ClusterPartition } from "./cluster-partition.ts";
 import { isNearlyFull } from "./disk-watch.ts";
 import { endFailed, engineOptions } from "./engine-options.ts";
-import { Listeners } from "./listeners.ts";
+import type { Listeners } from "./listeners.ts";
 import { logStarted, roleLines } from "./log-events.ts";
 import { openOwnDirectory, type OwnDirectory } from "./own-directory.ts";
 import {
@@ -123,31 +123,6 @@ export async function startInCluster(options: ServerOptions, given: Prepared): P
     },
     close: () => closeServer(log, running),
   };
-}
-
-/**
- * Opens the listeners. If a default port is in use, for example by another server on this machine, a free port is used
- * instead.
- */
-async function openListeners(
-  { config, log }: Prepared,
-  tls: ListenerTls,
-  peers: PartitionPeers | undefined,
-): Promise<Listeners> {
-  const { sources } = config;
-  let { values } = config;
-  for (;;) {
-    try {
-      return await Listeners.open(values, tls, log.defect, undefined, peers);
-    } catch (error) {
-      const { code, port } = error as NodeJS.ErrnoException & { readonly port?: number };
-      const taken = (["ingress.port", "admin.port"] as const).find(
-        (key) => sources[key] === "default" && values[key] === port,
-      );
-      if (code !== "EADDRINUSE" || taken === undefined) throw error;
-      values = { ...values, [taken]: 0 };
-    }
-  }
 }
 
 type Parts = {
@@ -616,11 +591,6 @@ class ClusterServer implements ClusterAccess {
       sample("holdfast_cluster_checkpoint_behind_entries", position - checkpointPosition),
     ];
   }
-}
-
-function processorMs(): number {
-  const { user, system } = process.cpuUsage();
-  return (user + system) / 1_000;
 }
 
 function asksForMetrics({ method, url = "" }: HttpRequest): boolean {

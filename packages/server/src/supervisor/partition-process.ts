@@ -25,10 +25,7 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
   const siblings = new Map<number, Node>();
   const onRest = (listener: () => void): void => void (rest = listener);
   const stopping = Promise.withResolvers<void>();
-  // Without a supervisor, the process has no ports. Exiting at once is as safe as any crash, and frees the data directory.
-  process.on("disconnect", () => process.exit(1));
-  // A terminal or a service manager signals all processes. The supervisor then stops this one.
-  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => undefined);
+  followSupervisor();
 
   const run = async ({ config, placement, secret, epoch, name }: StartMessage): Promise<void> => {
     const fail = (error: unknown): void => {
@@ -90,6 +87,13 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
     }
   });
   tell({ kind: "loaded" });
+}
+
+function followSupervisor(): void {
+  // Without a supervisor, the process has no ports. Exiting at once is as safe as any crash, and frees the data directory.
+  process.on("disconnect", () => process.exit(1));
+  // A terminal or a service manager signals all processes. The supervisor then stops this one.
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => undefined);
 }
 
 async function startWhenUnlocked(options: ServerOptions): Promise<RunningServer> {

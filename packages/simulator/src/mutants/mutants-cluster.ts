@@ -25,7 +25,8 @@ export const clusterMutants: readonly Mutant[] = [
     breaks: "A retried append does not send identical bytes.",
     file: LOG,
     find: "        outcome = await this.#store.put(append.position, append.bytes);",
-    replace: `        const again = { ...decodeEntry(append.bytes, append.position), writer: "again 10.0.0.9:1" };
+    replace: `        const [entry] = await readWhole(this.#store, append.position, undefined, [append]);
+        const again = { ...entry, writer: "again 10.0.0.9:1" };
         outcome = await this.#store.put(append.position, encodeEntry(again).bytes);`,
   },
   {
@@ -59,7 +60,7 @@ export const clusterMutants: readonly Mutant[] = [
   {
     name: "chain-not-verified",
     breaks: "An entry's link to the previous entry is not verified.",
-    file: LOG,
+    file: "packages/storage/src/shared/verified-read.ts",
     find: "    if (previous !== undefined && entry.previous !== previous)",
     replace: "    if (previous !== undefined && entry.previous === undefined)",
   },

@@ -30,15 +30,8 @@ import {
   type PartitionLog,
 } from "../log/log.ts";
 import type { EntryStore, StoredEntry } from "./entry-store.ts";
-import {
-  damaged,
-  decodeEntry,
-  encodeEntry,
-  NO_MARK,
-  type Entry,
-  type EntryKind,
-  type Mark,
-} from "./entry.ts";
+import { damaged, encodeEntry, NO_MARK, type Entry, type EntryKind, type Mark } from "./entry.ts";
+import { readWhole } from "./verified-read.ts";
 
 /** The range of delays before an unknown outcome is looked up again, in milliseconds. */
 const RETRY_MS_MIN = 10;
@@ -52,8 +45,6 @@ const LATE_MS = 1_000;
 const LOOKED_LATE_MS = 3 * LATE_MS;
 /** The verification of an entry of this size can be late every time, because it reads the entry. */
 const LARGE_BYTES = 256 * 1024;
-/** The maximum number of reads from other replicas for an entry that is damaged or missing in one replica. */
-const ELSEWHERE_MAX = 10;
 const EMPTY = new Uint8Array(0);
 /** The name of an empty agreed value that is set once the log has its first entry. */
 export const USED = "is used";
@@ -580,48 +571,6 @@ export class SharedLog implements PartitionLog {
     this.#isClosed = true;
     await this.#working;
   }
-}
-
-/**
- * Reads entries starting at `at`, and verifies them and their chain. Returns an empty array if that entry was trimmed or
- * does not exist yet.
- */
-async function readWhole(
-  store: EntryStore,
-  at: number,
-  previous?: Mark,
-  stored?: readonly StoredEntry[],
-): Promise<ReadonlyArray<Entry & { readonly mark: Mark }>> {
-  let found = stored ?? (await store.read(at));
-  for (let elsewhere = 0; ; elsewhere++) {
-    try {
-      return checked(found, at, previous);
-    } catch (error) {
-      const { first } = await store.range();
-      if (first > at) return [];
-      // One replica may be damaged while another is intact.
-      if (store.readElsewhere === undefined || elsewhere === ELSEWHERE_MAX) throw error;
-      found = await store.readElsewhere(at);
-    }
-  }
-}
-
-function checked(
-  stored: readonly StoredEntry[],
-  from: number,
-  before?: Mark,
-): ReadonlyArray<Entry & { readonly mark: Mark }> {
-  const entries: Array<Entry & { readonly mark: Mark }> = [];
-  let previous = before;
-  for (const { position, bytes } of stored) {
-    if (position !== from + entries.length) throw damaged(from + entries.length, "an entry is missing");
-    const entry = decodeEntry(bytes, position);
-    if (previous !== undefined && entry.previous !== previous)
-      throw damaged(position, "the entry does not follow from the previous entry");
-    entries.push(entry);
-    previous = entry.mark;
-  }
-  return entries;
 }
 
 function endOf({ kind, epoch, position, writer, mark }: Entry & { readonly mark: Mark }): LogEnd {

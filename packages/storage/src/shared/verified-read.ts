@@ -1,0 +1,49 @@
+/** Reads entries of a shared log, and verifies their checksums and their chain. */
+
+import type { EntryStore, StoredEntry } from "./entry-store.ts";
+import { damaged, decodeEntry, type Entry, type Mark } from "./entry.ts";
+
+/** The maximum number of reads from other replicas for an entry that is damaged or missing in one replica. */
+const ELSEWHERE_MAX = 10;
+
+/**
+ * Reads entries starting at `at`, and verifies them and their chain. Returns an empty array if that entry was trimmed or
+ * does not exist yet.
+ */
+export async function readWhole(
+  store: EntryStore,
+  at: number,
+  previous?: Mark,
+  stored?: readonly StoredEntry[],
+): Promise<ReadonlyArray<Entry & { readonly mark: Mark }>> {
+  let found = stored ?? (await store.read(at));
+  for (let elsewhere = 0; ; elsewhere++) {
+    try {
+      return checked(found, at, previous);
+    } catch (error) {
+      const { first } = await store.range();
+      if (first > at) return [];
+      // One replica may be damaged while another is intact.
+      if (store.readElsewhere === undefined || elsewhere === ELSEWHERE_MAX) throw error;
+      found = await store.readElsewhere(at);
+    }
+  }
+}
+
+function checked(
+  stored: readonly StoredEntry[],
+  from: number,
+  before?: Mark,
+): ReadonlyArray<Entry & { readonly mark: Mark }> {
+  const entries: Array<Entry & { readonly mark: Mark }> = [];
+  let previous = before;
+  for (const { position, bytes } of stored) {
+    if (position !== from + entries.length) throw damaged(from + entries.length, "an entry is missing");
+    const entry = decodeEntry(bytes, position);
+    if (previous !== undefined && entry.previous !== previous)
+      throw damaged(position, "the entry does not follow from the previous entry");
+    entries.push(entry);
+    previous = entry.mark;
+  }
+  return entries;
+}
