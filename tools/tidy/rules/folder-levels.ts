@@ -21,6 +21,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["server", "`startServer`, which reads the settings and serves the lower layers on two ports"],
     ["cluster", "Leader election, followers and request forwarding for a shared log"],
     ["incidents", "Incident detection, history and notification"],
+    ["deadlocks", "Finds and breaks the deadlocks that span partitions"],
     ["admin", "The admin API, with one directory per subject; `restate/` serves Restate's tools"],
     ["alerts", "Storage and delivery of alerts to chat, PagerDuty and webhooks"],
     ["history", "Statistics of the last 30 days, for charts and analysis"],

@@ -322,8 +322,7 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
     case "set-placement":
       return writer.string(JSON.stringify(body.placement));
     case "restart-slice":
-      writeRestartSlice(writer, body);
-      return;
+      return writeRestartSlice(writer, body);
     case "keep-documents":
       return;
     default:
