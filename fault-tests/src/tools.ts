@@ -1,6 +1,7 @@
 /** Checks for the programs and privileges that some experiments need, and explains how to get them. */
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
+import { join } from "node:path";
 
 import { natsProgram, postgresPrograms } from "@holdfast/testkit";
 import { lacksMysql } from "@holdfast/testkit/mysql-pair";
@@ -16,7 +17,8 @@ export type Need =
   | "postgresql"
   | "mysql"
   | "mariadb"
-  | "nats-server";
+  | "nats-server"
+  | "versitygw";
 
 /** The paths of the multithreaded libfaketime on Debian and its derivatives. */
 const FAKETIME_LIBRARIES = ["x86_64", "aarch64"].map(
@@ -34,10 +36,18 @@ const REMEDIES: Readonly<Record<Need, string>> = {
   mysql: "micromamba create -p ~/.cache/holdfast/mysql -c conda-forge mysql-server",
   mariadb: "apt-get install mariadb-server",
   "nats-server": "go install github.com/nats-io/nats-server/v2@v2.15.3",
+  versitygw: "go install github.com/versity/versitygw/cmd/versitygw@v1.8.0",
 };
 
 export function faketimeLibrary(): string | undefined {
   return FAKETIME_LIBRARIES.find((path) => existsSync(path));
+}
+
+/** Finds the S3 server in Go's install directory or on PATH. */
+export function versitygwProgram(): string | undefined {
+  const go = spawnSync("go", ["env", "GOPATH"], { encoding: "utf8" });
+  const programs = [...(go.status === 0 ? [join(go.stdout.trim(), "bin", "versitygw")] : []), "versitygw"];
+  return programs.find((program) => spawnSync(program, ["--version"]).status === 0);
 }
 
 /** Describes the missing requirements and how to meet them. Returns `undefined` if nothing is missing. */
@@ -68,6 +78,8 @@ function isThere(need: Need): boolean {
       return lacksMysql("MariaDB") === undefined;
     case "nats-server":
       return natsProgram() !== undefined;
+    case "versitygw":
+      return versitygwProgram() !== undefined;
   }
 }
 

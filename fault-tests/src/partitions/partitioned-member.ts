@@ -1,8 +1,9 @@
 /** A cluster server with several partitions, and the clients that connect to it. */
 import { readFileSync, rmSync } from "node:fs";
 
-import { EngineProcess, isRunning, killProcess, until } from "@holdfast/testkit";
+import { EngineProcess, isRunning, killProcess, until, type EngineOptions } from "@holdfast/testkit";
 
+import type { Acknowledgements } from "../workload/acknowledgements.ts";
 import type { Load } from "../workload/load.ts";
 import type { Trial } from "../workload/trial.ts";
 
@@ -13,12 +14,15 @@ const SETTINGS = {
 };
 const LOAD = { clients: 3, pauseMsMax: 300, relayShare: 0.4 };
 export const PATIENCE = { msMax: 180_000 };
+export const POLL = { msMax: 180_000, pauseMs: 200 };
+
+export type StorageOptions = Pick<EngineOptions, "settings" | "environment">;
 
 export type MemberOptions = {
   readonly name: string;
   readonly trial: Trial;
   readonly data: string;
-  readonly logUrl: string;
+  readonly storage: StorageOptions;
   readonly takeOverMs: number;
 };
 
@@ -57,19 +61,23 @@ export class PartitionedMember implements AsyncDisposable {
   }
 
   async start(): Promise<void> {
-    const { data, logUrl, takeOverMs } = this.#options;
+    const { data, storage, takeOverMs } = this.#options;
     const settings = {
       ...SETTINGS,
       "cluster.name": this.name,
       "cluster.takeOverAfter": `${takeOverMs}ms`,
-      "log.url": logUrl,
+      ...storage.settings,
     };
-    this.#engines.push(await EngineProcess.start({ data, settings }));
+    this.#engines.push(await EngineProcess.start({ ...storage, data, settings }));
     this.#pids = [...this.engine.partitionPids];
   }
 
-  beginLoad(): void {
-    this.#load = this.#options.trial.load(this.engine, LOAD);
+  beginLoad(acknowledgements: Acknowledgements = this.#options.trial.acknowledgements): void {
+    this.#load = this.#options.trial.load(this.engine, { ...LOAD, acknowledgements });
+  }
+
+  async abortLoad(): Promise<void> {
+    await this.#load?.stop(0);
   }
 
   /** Stops the load after every waiting caller has received a response. */
@@ -87,7 +95,9 @@ export class PartitionedMember implements AsyncDisposable {
   /** Signals the process of one partition, or the supervisor and all of its processes. */
   signal(signal: NodeJS.Signals, partition?: number): void {
     const pids =
-      partition === undefined ? [this.engine.pid, ...this.#pids] : this.#pids.slice(partition, partition + 1);
+      partition === undefined
+        ? [this.engine.pid, ...this.#children()]
+        : this.#pids.slice(partition, partition + 1);
     this.#isFrozen = signal === "SIGSTOP";
     if (signal !== "SIGCONT") this.#restartsAtFault = this.#restarts();
     for (const pid of pids) killProcess(pid, signal);
@@ -106,6 +116,11 @@ export class PartitionedMember implements AsyncDisposable {
       await this.#awaitReplacement(partition);
   }
 
+  #children(): readonly number[] {
+    const { pid } = this.engine;
+    return (readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").match(/\d+/g) ?? []).map(Number);
+  }
+
   #restarts(): number {
     return this.engine.output.split("partition-restarted").length;
   }
@@ -113,26 +128,22 @@ export class PartitionedMember implements AsyncDisposable {
   async #awaitReplacement(partition: number): Promise<void> {
     const isReplaced = (): boolean => this.#restarts() > this.#restartsAtFault;
     await until(isReplaced, `partition ${partition} of ${this.name} to restart`, PATIENCE);
-    const { pid } = this.engine;
-    const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").trim().split(" ").map(Number);
-    const [fresh, ...more] = children.filter((child) => !this.#pids.includes(child));
+    const [fresh, ...more] = this.#children().filter((child) => !this.#pids.includes(child));
     if (fresh === undefined || more.length > 0) throw new Error(`Another process of ${this.name} has exited`);
     this.#pids[partition] = fresh;
   }
 
-  async killAndRestart(losesDisk: boolean): Promise<void> {
+  async kill({ losesDisk }: { readonly losesDisk: boolean }): Promise<void> {
     this.signal("SIGKILL");
     await this.engine.exited;
-    await this.#load?.stop(0);
+    await this.abortLoad();
     if (losesDisk) rmSync(this.#options.data, { recursive: true, maxRetries: 10 });
-    await this.start();
-    this.beginLoad();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     // A frozen process would not notice that its supervisor has exited.
     if (this.#isFrozen) this.signal("SIGCONT");
     await this.#engines.at(-1)?.kill();
-    await this.#load?.stop(0);
+    await this.abortLoad();
   }
 }

@@ -11,13 +11,18 @@ import { byLength, vacuous, type Finding, type Scope } from "../experiment.ts";
 import { get } from "../workload/http.ts";
 import { between, oneOf, type Random } from "../workload/random.ts";
 import { Trial } from "../workload/trial.ts";
-import { PartitionedMember, PARTITIONS, PATIENCE } from "./partitioned-member.ts";
+import type { DatabaseName, Databases } from "./databases.ts";
+import { PartitionedMember, PARTITIONS, PATIENCE, POLL } from "./partitioned-member.ts";
+import { SharedStorage } from "./shared-storage.ts";
+import { restoreDatabase, runCopy, type Installation } from "./snapshot-faults.ts";
 
 const PROGRAM = fileURLToPath(new URL("./handler-program.ts", import.meta.url));
-const NAMES = ["s1", "s2", "s3"];
-/** The faults follow this order, so that a short run has every kind. A server's restart is by far the most expensive one. */
+/** The faults repeat in this order. The first nine include every kind, and the others are the kinds that restart no server. */
 const FAULTS = [
   "a leader was killed",
+  "a copy of the database was running",
+  "the database was restored",
+  "a server lost its disk",
   "a leader was frozen",
   "a server was killed",
   "a follower was killed",
@@ -27,34 +32,47 @@ const FAULTS = [
   "a leader was killed",
   "a follower was frozen",
   "a leader was killed",
+  "a leader was frozen",
+  "a follower was killed",
 ] as const;
 const SETTLE_EVERY = 10;
 const FREEZE_MS_MAX = 1_500;
 const ASK_MS_MAX = 5_000;
-const POLL = { ...PATIENCE, pauseMs: 200 };
 
 type Partition = { readonly servers: ReadonlyArray<{ readonly name: string; readonly unfit?: string }> };
 
-export async function runRounds(scope: Scope, logUrl: string): Promise<Finding> {
+export async function runRounds(scope: Scope, databases: Databases): Promise<Finding> {
   const { directory, random, say } = scope;
-  const rounds = scope.rounds ?? byLength(scope, { short: 6, long: 60 });
+  const rounds = scope.rounds ?? byLength(scope, { short: new Set(FAULTS).size, long: 30 });
   // A short run shares the machine with other tests, where the minimum would cause constant takeovers.
   const takeOverMs = byLength(scope, { short: 4_000, long: 1_000 });
   await using stack = new AsyncDisposableStack();
   // Faults use a separate generator, so that a seed produces the same faults regardless of the number of requests.
   const randomOfFaults = seededRandom(between(random, 0, 2 ** 30));
   const trial = stack.use(await Trial.begin({ directory, random, program: PROGRAM }));
-  const members = NAMES.map((name) =>
-    stack.use(new PartitionedMember({ name, trial, data: directory.file(name), logUrl, takeOverMs })),
-  );
-  const cluster = new Cluster(members, trial, randomOfFaults);
+  const storage = await SharedStorage.start(stack, databases, directory.file("object-store"));
+  const member = (name: string, database: DatabaseName = "live"): PartitionedMember =>
+    stack.use(
+      new PartitionedMember({
+        name,
+        trial,
+        data: directory.file(name),
+        storage: storage.optionsFor(database),
+        takeOverMs,
+      }),
+    );
+  const members = [member("s1"), member("s2"), member("s3")] as const;
+  const copy = member("copy", "snapshot");
+  const cluster = new Cluster({ members, copy, storage, trial }, randomOfFaults);
   const { verifier, acknowledgements } = trial;
   let round = 0;
   try {
     await cluster.start();
     const begun = performance.now();
     while (round < rounds && verifier.violations.length === 0) {
-      await cluster.round(FAULTS[round++ % FAULTS.length] ?? FAULTS[0]);
+      const fault = FAULTS[round++ % FAULTS.length] ?? FAULTS[0];
+      say(`Round ${round}: ${fault}`);
+      await cluster.round(fault);
       if (round % SETTLE_EVERY !== 0 && round !== rounds) continue;
       await cluster.settle();
       const seconds = ((performance.now() - begun) / round / 1_000).toFixed(1);
@@ -65,7 +83,7 @@ export async function runRounds(scope: Scope, logUrl: string): Promise<Finding> 
   }
   if (verifier.violations.length > 0) {
     const outputs = mkdtempSync(join(tmpdir(), "holdfast-partitions-"));
-    for (const { name, output } of members) writeFileSync(join(outputs, `${name}.log`), output);
+    for (const { name, output } of [...members, copy]) writeFileSync(join(outputs, `${name}.log`), output);
     say(`The server logs are in ${outputs}`);
   }
   const moves = members.reduce((sum, { output }) => sum + output.split('"rebalancing"').length - 1, 0);
@@ -90,13 +108,15 @@ class Cluster {
   readonly counts: Record<string, number> = {};
   faults = 0;
   evenSpreads = 0;
-  readonly #members: readonly PartitionedMember[];
+  readonly #installation: Installation;
+  readonly #members: Installation["members"];
   readonly #trial: Trial;
   readonly #random: Random;
 
-  constructor(members: readonly PartitionedMember[], trial: Trial, random: Random) {
-    this.#members = members;
-    this.#trial = trial;
+  constructor(installation: Installation, random: Random) {
+    this.#installation = installation;
+    this.#members = installation.members;
+    this.#trial = installation.trial;
     this.#random = random;
   }
 
@@ -111,6 +131,7 @@ class Cluster {
     await until(register, "a server to register the handlers", POLL);
     for (const member of this.#members) member.beginLoad();
     await this.#allRespond();
+    await this.#installation.storage.untilTrimmed();
   }
 
   /** The next round does not wait for the leaders to be rebalanced, so faults also hit handovers. */
@@ -125,8 +146,13 @@ class Cluster {
     });
     if (fault === "a leader was killed") await leader.killPartition(partition);
     else if (fault === "a follower was killed") await follower.killPartition(partition);
-    else if (fault === "a server was killed") await leader.killAndRestart(this.#random() < 0.3);
-    else if (fault === "a follower was frozen") {
+    else if (fault === "a copy of the database was running") await runCopy(this.#installation);
+    else if (fault === "the database was restored") await restoreDatabase(this.#installation);
+    else if (fault === "a server was killed" || fault === "a server lost its disk") {
+      await leader.kill({ losesDisk: fault === "a server lost its disk" });
+      await leader.start();
+      leader.beginLoad();
+    } else if (fault === "a follower was frozen") {
       follower.signal("SIGSTOP", partition);
       await wait(this.#random() * FREEZE_MS_MAX);
       follower.signal("SIGCONT", partition);
@@ -153,7 +179,7 @@ class Cluster {
       const isEven = this.#members.every(
         (member) =>
           partitions.filter(({ servers }) => member.hasName(servers[0]?.name)).length ===
-          PARTITIONS / NAMES.length,
+          PARTITIONS / this.#members.length,
       );
       if (isEven) this.evenSpreads += 1;
       return isEven;
@@ -190,6 +216,6 @@ class Cluster {
   }
 
   #any(): PartitionedMember {
-    return oneOf(this.#random, this.#members as [PartitionedMember, ...PartitionedMember[]]);
+    return oneOf(this.#random, this.#members);
   }
 }

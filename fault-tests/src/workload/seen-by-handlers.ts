@@ -25,6 +25,11 @@ export class SeenByHandlers {
     for (const event of this.#ledger.readNew()) this.#take(event);
   }
 
+  /** Skips the unread events, because a restore has discarded their history. */
+  discardNew(): void {
+    this.#ledger.readNew();
+  }
+
   /** Returns the counter value that the invocation's handler computed. */
   countOf(invocation: string): number | undefined {
     for (const counts of this.#counts.values()) {

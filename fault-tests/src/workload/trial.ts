@@ -71,7 +71,9 @@ export class Trial implements AsyncDisposable {
 
   load(
     engine: EngineProcess,
-    options: Pick<LoadOptions, "clients" | "pauseMsMax" | "relayShare" | "onFailure"> = {},
+    options: Partial<
+      Pick<LoadOptions, "acknowledgements" | "clients" | "pauseMsMax" | "relayShare" | "onFailure">
+    > = {},
   ): Load {
     this.#loads += 1;
     return new Load({

@@ -58,7 +58,7 @@ export class Verifier {
   }
 
   /** Checks that all accepted invocations exist and that outcomes are unchanged. Call this right after a restart. */
-  async look(ingressUrl: string): Promise<void> {
+  async look(ingressUrl: string, outcomes: "sample" | "all" = "sample"): Promise<void> {
     const signal = AbortSignal.timeout(SETTLE_MS_MAX);
     const { accepted } = this.#acknowledgements;
     const fresh = accepted.slice(this.#found);
@@ -77,7 +77,7 @@ export class Verifier {
       () => known[between(this.#random, 0, known.length - 1)],
     );
     await inParallel(
-      sample.filter((pair) => pair !== undefined),
+      outcomes === "all" ? known : sample.filter((pair) => pair !== undefined),
       WIDTH,
       async ([id, outcome]) => {
         const again = await patiently(() => get(`${ingressUrl}/restate/invocation/${id}/output`, signal));
@@ -218,7 +218,7 @@ export class Verifier {
 }
 
 /** Sends a request and retries while it is rejected because of load. Returns status 0 if there is no response. */
-async function patiently(ask: () => Promise<Answer>): Promise<Answer> {
+export async function patiently(ask: () => Promise<Answer>): Promise<Answer> {
   for (;;) {
     try {
       const answer = await ask();
