@@ -61,7 +61,8 @@ export async function prepareStoreFile(path: string, options: PrepareOptions): P
     const isChecked = isMarked || statSync(path).size <= (options.checkedBytesMax ?? CHECKED_BYTES_MAX);
     const [found] = isChecked ? damageIn(database, PRESENT_FORMAT) : [schemaDamage(database, PRESENT_FORMAT)];
     if (found !== undefined) throw storeDamage(path, found, found.what);
-    if (isMarked) rmSync(path + DAMAGED);
+    // An empty store may be replaced by a shared checkpoint that was copied from the damaged store.
+    if (isMarked && hasAppliedEntries(database)) rmSync(path + DAMAGED);
     if (RENUMBERED_FORMATS.includes(format)) {
       // Update the format number in one synced commit. The log is opened only afterward, so an older program never finds new
       // records together with the old format number.
@@ -74,6 +75,10 @@ export async function prepareStoreFile(path: string, options: PrepareOptions): P
   } finally {
     if (database.isOpen) database.close();
   }
+}
+
+function hasAppliedEntries(database: DatabaseSync): boolean {
+  return database.prepare("SELECT 1 FROM store WHERE applied_position > 0").get() !== undefined;
 }
 
 function isBlank(database: DatabaseSync): boolean {

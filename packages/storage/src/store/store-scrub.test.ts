@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import { closeSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { after, before, describe, it } from "node:test";
 
@@ -70,6 +70,18 @@ describe("a scrub", () => {
     assert.equal(result.pages, "intact");
   });
 
+  it("accepts journal keys above 2^53, which occur after 8.4 million invocations", async () => {
+    writeFileSync(path, intact);
+    {
+      using database = new DatabaseSync(path);
+      database.exec("UPDATE invocations SET number = number + (1 << 23)");
+      database.exec("UPDATE journal SET place = place + (1 << 53)");
+    }
+    run();
+    await using store = await SqliteStore.open({ dir: directory.path });
+    assert.equal(Buffer.from(store.get("journal", "inv_5/000000000")).toString(), "short");
+  });
+
   it("finds a row that its page no longer counts", () => {
     damage("objects", "leaf", dropCell);
     assert.throws(run, StoreCorruptError);
@@ -106,6 +118,11 @@ describe("a scrub", () => {
       store.onDamaged((reason) => (reported = reason));
       await until(() => reported);
     }
+    await assert.rejects(open(), StoreCorruptError);
+    // A cluster server removes the store, restarts, and then loads a shared checkpoint that has the same damage.
+    rmSync(path);
+    await (await open()).close();
+    damage("objects", "leaf", dropCell);
     await assert.rejects(open(), StoreCorruptError);
     writeFileSync(path, intact);
     await (await open()).close();

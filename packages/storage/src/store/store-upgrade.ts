@@ -227,7 +227,7 @@ class Copy {
     await this.#each(SELECT_CHUNKS, "journal chunks", (row) => {
       const what = chunkDamage(row);
       if (what !== undefined) throw this.#damage({ table: "journal", key: chunkOf(row), what });
-      insertRow(insert, row, "place", "value", "checksum");
+      insertRow(insert, row, "storage_key", "value", "checksum");
     });
   }
 

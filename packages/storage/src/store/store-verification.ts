@@ -17,9 +17,9 @@ export type FoundDamage = { readonly table: string; readonly key?: string; reado
 
 export const CHANGED = "it does not match its checksum";
 const SELECT_SCHEMA = "SELECT type, name, tbl_name, sql FROM sqlite_schema ORDER BY type, name";
-/** Selects all journal chunks, with the ids of their invocations. */
+/** Selects all journal chunks, with the ids of their invocations. The storage key is text, because it can exceed 2^53. */
 export const SELECT_UNORDERED_CHUNKS = `
-  SELECT place, id, place & ${2 ** PLACE_BITS - 1} AS first, journal.value, journal.checksum
+  SELECT CAST(place AS TEXT) AS storage_key, id, place & ${2 ** PLACE_BITS - 1} AS first, journal.value, journal.checksum
   FROM journal LEFT JOIN invocations ON number = place >> ${PLACE_BITS}`;
 export const SELECT_CHUNKS = `${SELECT_UNORDERED_CHUNKS} ORDER BY place`;
 
