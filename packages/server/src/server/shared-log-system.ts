@@ -53,29 +53,31 @@ const SETUP = "LogSetupError";
 const NO_ANSWER =
   /ECONN|ETIMEDOUT|EHOST|ENET|ENOTFOUND|EAI_AGAIN|EPIPE|57P0|Timeout|timed? ?out|refused|terminated|closed|standby|no responders|unavailable/i;
 
-/** Suggested fixes, selected by the backend's error message. */
+/** Suggested fixes, selected by the error code of the driver or of Node. */
 const HINTS: ReadonlyArray<readonly [RegExp, string]> = [
   [
-    /permission denied|must be owner/i,
+    /^42501$/,
     "The database user must be able to create and own a schema and its tables: GRANT CREATE ON DATABASE name TO user.",
   ],
   [
-    /command denied|denied .* to database/i,
+    /^ER_(TABLE|COLUMN|DB)ACCESS_DENIED_ERROR$/,
     "The database user needs these privileges: GRANT SELECT, INSERT, UPDATE, DELETE, CREATE ON name.* TO user.",
   ],
-  [/insecure transport/i, "Add tls=verified to the address."],
-  [/ENOENT/, "Check the file that the address names."],
-  [/not support secure connection/i, "Enable TLS in the database, or add tls=off to the address."],
+  [/^ER_SECURE_TRANSPORT_REQUIRED$/, "Add tls=verified to the address."],
+  [/^ENOENT$/, "Check the file that the address names."],
+  [/^HANDSHAKE_NO_SSL_SUPPORT$/, "Enable TLS in the database, or add tls=off to the address."],
   [
-    /certificate|altnames/i,
+    /CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$|^HANDSHAKE_SSL_ERROR$/,
     "The host name in the address must match the server's certificate. If a private CA signed the certificate, add the CA's certificate: " +
       "sslrootcert=FILE for PostgreSQL, ca=FILE for MySQL and NATS. For a MySQL certificate without the host name, also add tls=verify-ca.",
   ],
 ];
 
-/** Returns a suggested fix for a backend's error message. */
-export function hintOn(reason: string): string {
-  const [, hint] = HINTS.find(([about]) => about.test(reason)) ?? [];
+/** Returns a suggested fix for a backend's error, or for its cause. */
+export function hintOn(error: unknown): string {
+  const { code = "", cause } = Object(error) as NodeJS.ErrnoException;
+  const [, hint] = HINTS.find(([codes]) => codes.test(code)) ?? [];
+  if (hint === undefined && cause !== undefined) return hintOn(cause);
   return hint ?? "Check the address and the password. Nothing was changed.";
 }
 
@@ -153,7 +155,7 @@ export async function openEntries(
       throw new LogUnreachableError(`The shared log in ${system.name} is unreachable: ${reason}`, {
         cause: error,
       });
-    throw invalid(message, hintOn(reason));
+    throw invalid(message, hintOn(error));
   }
 }
 
