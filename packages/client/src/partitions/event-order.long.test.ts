@@ -7,6 +7,7 @@ import { until } from "@holdfast/testkit";
 import { connectPartitions } from "../testing/partitions.ts";
 
 const paid = event<string>("paid", { key: (key) => key });
+const viewed = event<string>("viewed", { key: (key) => key });
 const returned = new Set<string>();
 const ledger = object("ledger", {
   book: handler({ on: paid }, async (ctx) => ctx.state.set("isBooked", true)),
@@ -94,4 +95,46 @@ it("responds to a client's event when all partitions have it", async (t) => {
   await clients[0].call(shop.nap, keyIn(0), 20);
   servers[2].engine.links.isPostponing = false;
   assert.equal(await seen, engine.tables.events.log.position);
+});
+
+/** Starts a handler in partition 1 whose call and step are held, because partition 2 does not apply its event. */
+async function holdStep(t, emitted: typeof paid) {
+  const charge = t.mock.fn(() => 1);
+  const checkout = object("checkout", {
+    pay: async (ctx) => {
+      ctx.emit(emitted, ctx.key);
+      const reminder = ctx.call(ledger.remind, ctx.key);
+      await ctx.run("charge", charge);
+      return await reminder;
+    },
+  });
+  const served = await connectPartitions(t, [...services, checkout], { "session.drainTimeout": "50ms" });
+  const { clients, servers, keyIn } = served;
+  servers[2].engine.links.isPostponing = true;
+  const { invocationId } = await clients[1].send(checkout.pay, keyIn(1));
+  await until(() => charge.mock.callCount() === 1);
+  await clients[1].call(shop.nap, keyIn(1), 20);
+  const release = () => {
+    servers[2].engine.links.isPostponing = false;
+    return clients[1].invocation(invocationId).attach();
+  };
+  return { ...served, invocationId, charge, release };
+}
+
+it("does not repeat a held step after a graceful shutdown", async (t) => {
+  const { stop, start, charge, release } = await holdStep(t, viewed);
+  await stop(1);
+  await start(1);
+  await release();
+  assert.equal(charge.mock.callCount(), 1);
+});
+
+it("does not let a call overtake a cancelOn event during a graceful shutdown", async (t) => {
+  const { servers, invocationId, stop, start, release } = await holdStep(t, paid);
+  const commandCount = () => servers[1].engine.tables.invocations.get(invocationId).commandCount;
+  const before = commandCount();
+  await stop(1);
+  await start(1);
+  assert.equal(commandCount(), before);
+  assert.equal(await release(), "reminded");
 });

@@ -110,6 +110,8 @@ export class AttemptSession {
   /** Time of the last message in either direction. */
   #lastActivity: number;
   #suspendRequestedAt: number | undefined;
+  /** Time of the last timeout check that found pending messages. */
+  #lastPendingAt = Number.NEGATIVE_INFINITY;
   #isAskedForSlot = false;
 
   constructor(row: Readonly<Invocation>, meter: HandlerMeter, timeouts: AttemptTimeouts, now: number) {
@@ -194,6 +196,17 @@ export class AttemptSession {
     );
   }
 
+  /**
+   * True if a shutdown must record the pending steps, even though earlier commands then pass the event barrier. A step would
+   * otherwise run again. That is still preferable to overtaking a `cancelOn` event, which would cancel the handler's new calls.
+   */
+  mustRecordSteps(tables: Tables): boolean {
+    const row = this.rowIn(tables);
+    if (row === undefined || !this.hasPendingStep) return false;
+    const commands = [...tables.journal(row), ...this.#pending.flatMap(({ messages }) => messages)];
+    return this.barrier?.hasCancellingEvent(commands) === false;
+  }
+
   discardPending(): void {
     this.#pending.length = 0;
   }
@@ -235,9 +248,12 @@ export class AttemptSession {
    * Checks the attempt's timeouts. If the inactivity timeout passes without a message, the handler is asked to suspend. If
    * the abort timeout then also passes, the attempt is aborted. If `patienceMs` is shorter than the inactivity timeout, the
    * suspend request is sent earlier, but the time of the abort does not change.
+   *
+   * Pending messages restart the abort timeout, because the handler may be waiting for the server to acknowledge them.
    */
   checkTimeouts(now: number, patienceMs: number): TimeoutAction {
     if (this.#isOver) return "none";
+    if (this.hasPending) this.#lastPendingAt = now;
     if (this.#suspendRequestedAt === undefined) {
       const silentMs = this.silentMs(now);
       const { inactivityTimeoutMs, abortTimeoutMs } = this.#timeouts;
@@ -250,7 +266,7 @@ export class AttemptSession {
       this.#isAskedForSlot = true;
       return "request-suspend";
     }
-    const since = Math.max(this.#suspendRequestedAt, this.#lastActivity);
+    const since = Math.max(this.#suspendRequestedAt, this.#lastActivity, this.#lastPendingAt);
     return now - since < this.#timeouts.abortTimeoutMs ? "none" : "abort";
   }
 

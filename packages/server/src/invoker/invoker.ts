@@ -384,9 +384,7 @@ export class Invoker implements AttemptEffects {
   /** Returns true if the attempt's next record must wait for the event barrier. The attempt then rejoins `#dirty` later. */
   #isHeld(attempt: AttemptSession): boolean {
     if (!attempt.waitsForEvents) return false;
-    const retry = (): void => {
-      if (!this.#closed) this.#dirty.add(attempt, attempt.meter);
-    };
+    const retry = (): void => (this.#closed ? undefined : this.#dirty.add(attempt, attempt.meter));
     return attempt.barrier?.holds(attempt.id, retry) === true;
   }
 
@@ -557,7 +555,7 @@ export class Invoker implements AttemptEffects {
    * `goesOn` is called on every poll and returns false if results can no longer be recorded.
    */
   async drain({ ms, handOverMs }: DrainTimes, goesOn: () => boolean): Promise<void> {
-    const { clock } = this.#options;
+    const { clock, tables } = this.#options;
     this.#isDraining = true;
     const began = clock.elapsed();
     for (const attempt of this.#attempts.values()) {
@@ -576,8 +574,11 @@ export class Invoker implements AttemptEffects {
       if (!isRecording() && !Array.from(this.#attempts.values()).some(isAwaited)) break;
       await new Promise<void>((resolve) => void clock.after(DRAIN_LOOK_MS, resolve));
     }
+    if (!goesOn()) return;
     // The last attempt may have ended in this tick, and closing without a flush would drop its results.
-    if (goesOn()) this.flush();
+    this.flush();
+    for (const attempt of Array.from(this.#unrecorded.values()))
+      if (attempt.mustRecordSteps(tables)) this.flushAttempt(attempt.id);
   }
 
   close(): void {
