@@ -530,7 +530,10 @@ export class SharedLog implements PartitionLog {
   async #requireTail(): Promise<void> {
     const { last } = await this.#store.range();
     if (last < this.tail()) throw damaged(this.tail(), `it now ends at ${last}`);
-    if (last > this.tail()) await this.#entriesAt(this.tail() + 1, this.#end.mark);
+    const next = this.tail() + 1;
+    // The entry is not applied here, so its edition does not matter.
+    if (last >= next && (await readWhole(this.#store, next, this.#end.mark)).length === 0)
+      throw new LogTrimmedError(next, await this.#requireTrimmed(next));
   }
 
   #advance(end: LogEnd): void {
