@@ -414,6 +414,12 @@ export const errorCatalogue = {
     message: "No follower is available to take over",
     hint: "Start another server with the same --log. To list the followers, run holdfast cluster.",
   },
+  "handover-unsafe": {
+    status: 409,
+    source: "admin",
+    message: "The leader cannot verify that the shared log is complete",
+    hint: "The leader keeps its role, because it may have the only copy of acknowledged work. Check the log's backend and the checkpoint storage, and retry.",
+  },
   "limit-exceeded": {
     status: 400,
     source: "admin",

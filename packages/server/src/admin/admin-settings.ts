@@ -33,6 +33,8 @@ export interface ClusterAccess {
   info(): ClusterInfo;
   /** Set if there are several partitions. */
   readonly partition?: { partitions(): Promise<readonly ClusterPartitionInfo[]> } | undefined;
+  /** Returns the reason why a handover could lose work, if there is one. */
+  checkLog(): Promise<{ readonly message: string } | undefined>;
   /** Hands leadership over to another server. */
   handOver(): void;
   problems(): readonly Problem[];

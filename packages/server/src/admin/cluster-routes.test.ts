@@ -16,11 +16,17 @@ function serverNamed(name: string, role: ClusterServerInfo["role"]): ClusterServ
 describe("servers that share a log", () => {
   let servers: readonly ClusterServerInfo[];
   let handedOver = 0;
+  let risk: { message: string } | undefined;
   const logged: OperatorAction[] = [];
   const info = (): ClusterInfo => ({ epoch: 3, position: 7, checkpointPosition: 0, servers });
   let harness: AdminHarness;
   before(async () => {
-    const cluster = { info, handOver: () => void (handedOver += 1), measure: () => [] };
+    const cluster = {
+      info,
+      checkLog: async () => risk,
+      handOver: () => void (handedOver += 1),
+      measure: () => [],
+    };
     harness = await AdminHarness.start({ cluster, onAction: (action) => logged.push(action) });
   });
   after(() => harness.close());
@@ -45,6 +51,16 @@ describe("servers that share a log", () => {
       [["hand over", "a", "new disk"]],
     );
     assert.deepEqual([logged.length, logged[0]?.action], [1, "hand over"]);
+  });
+
+  it("do not hand over if the log may be incomplete", async (t) => {
+    t.after(() => (risk = undefined));
+    servers = [serverNamed("a", "leading"), serverNamed("b", "following")];
+    risk = { message: "The check timed out" };
+    const count = handedOver;
+    const response = await harness.send("POST", "/cluster/hand-over", {});
+    assertProblem(response, 409, "handover-unsafe", "admin");
+    assert.deepEqual([response.json.message, handedOver], [risk.message, count]);
   });
 
   it("do not hand over if no other server could take over", async () => {

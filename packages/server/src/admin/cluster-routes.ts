@@ -28,6 +28,8 @@ export async function handOver(exchange: AdminExchange): Promise<AdminAnswer> {
   const target = info.servers[0]?.name ?? "";
   for (const { servers } of [info, ...(info.partitions ?? [])])
     if (servers[0]?.name === target) requireSuccessor(servers.slice(1));
+  const risk = await cluster.checkLog();
+  if (risk !== undefined) throw new HoldfastError("handover-unsafe", {}, { message: risk.message });
   const entry = audit.entryOf(operator, { action: "hand over", target });
   await engine.propose({ kind: "keep-documents" }, [auditDocument(entry)]);
   settings.onAction?.(changeAction(entry));

@@ -64,9 +64,12 @@ export class LogRepair {
     return this.#loss !== undefined;
   }
 
-  /** Makes the next check due immediately. */
-  expireCheck(): void {
-    this.#checkAt = 0;
+  /** Checks the log, and updates `isIncomplete`. Rejects if the check fails. */
+  async checkNow(findCheckpoint: GetCheckpoint): Promise<void> {
+    if (this.isIncomplete) return;
+    const loss = await this.#findLoss(findCheckpoint);
+    // A concurrent check may have found a loss in the meantime.
+    this.#loss ??= loss;
   }
 
   /** Checks the log if a check is due. `position` is the position up to which the log is durable. Never rejects. */
@@ -74,9 +77,7 @@ export class LogRepair {
     const { clock } = this.#options;
     if (this.isIncomplete || clock.elapsed() < this.#checkAt) return;
     try {
-      const loss = await this.#findLoss(findCheckpoint);
-      // A concurrent check may have found a loss in the meantime.
-      this.#loss ??= loss;
+      await this.checkNow(findCheckpoint);
       this.#failed = undefined;
     } catch (error) {
       // A failure counts only if the log still accepts entries. Otherwise the backend is unavailable, which is reported already.

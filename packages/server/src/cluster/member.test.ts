@@ -231,7 +231,8 @@ it("a follower is behind until it has caught up, and while it cannot read new en
 it("a leader with an incomplete log does not hand over, and warns when it stops", async () => {
   const warnings = [];
   const member = memberOn(new EntryMemory(), {
-    checkLog: async () => false,
+    checkLog: async () => ({ code: "incomplete", message: "Entries are missing" }),
+    whyUnfit: () => "its disk is full",
     onWarning: (text) => warnings.push(text),
   });
   await member.start();
@@ -240,4 +241,18 @@ it("a leader with an incomplete log does not hand over, and warns when it stops"
   await member.close();
   assert.equal(hasHandedOver, false);
   assert.match(warnings.join(), /remains the leader.*Keep this server's data directory/);
+});
+
+it("a leader that cannot verify its log hands over only if it is unfit", async (t) => {
+  const health = { unfit: undefined };
+  const member = memberOn(new EntryMemory(), {
+    checkLog: async () => ({ code: "unverified", message: "The check timed out" }),
+    whyUnfit: () => health.unfit,
+  });
+  t.after(() => member.close());
+  await member.start();
+  await ticksUntil(() => member.state.role === "leading");
+  assert.equal(await member.handOver(), false);
+  health.unfit = "its process is stalled";
+  assert.equal(await member.handOver(), true);
 });

@@ -9,6 +9,7 @@ import type { SharedLog } from "@holdfast/storage/shared";
 
 import type { Clock } from "../base/clock.ts";
 import { CheckpointsUnavailableError } from "./checkpoint-storage.ts";
+import type { HandoverRisk } from "./handover-check.ts";
 import { LeaderSilence } from "./leader-silence.ts";
 import { leaderOf, nodeOf, type Node } from "./node.ts";
 
@@ -41,6 +42,7 @@ const APPLIED_PER_TURN = 16;
 const FULL_READ_BYTES = 2_000_000;
 /** A follower is stuck if it has read no heartbeat for this much longer than the takeover timeout, in ms. */
 const STUCK_MS = 10_000;
+const KEEP_DATA = "Keep this server's data directory, which may have the only copy of acknowledged work";
 
 /** An engine that has read the log and is ready to follow it or to lead. */
 export interface Standby {
@@ -70,8 +72,8 @@ export type MemberOptions = {
   readonly hasSuccessor: () => boolean;
   /** Returns the `SharedLog.pendingBytes` of a leader, or undefined if it does not respond. Never rejects. */
   readonly askLeader?: (leader: Node, epoch: number) => Promise<number | undefined>;
-  /** Returns false if the log lacks data that the next leader needs. Never rejects. */
-  readonly checkLog?: () => Promise<boolean>;
+  /** See `checkBeforeHandover`. */
+  readonly checkLog?: (isUrgent: boolean) => Promise<HandoverRisk | undefined>;
   readonly onRole: (state: MemberState) => void;
   readonly onWarning: (message: string) => void;
   /** Called when the server can no longer run as a leader or as a follower. Not called if `start` rejects. */
@@ -176,22 +178,24 @@ export class Member {
 
   /**
    * Hands leadership over to another server, preferably to `successor`. Does nothing if this server is not the leader, if its log
-   * is incomplete, or if `prepare` returns false. Returns true if the handover has started.
+   * may be incomplete, or if `prepare` returns false. Returns true if the handover has started.
    */
   async handOver(successor?: string, prepare?: () => Promise<boolean>): Promise<boolean> {
     const stop = this.#stop;
     const isLeading = (): boolean => this.#role === "leading" && this.#stop === stop;
-    if (!isLeading() || !(await this.#checkLog("This server remains the leader"))) return false;
+    if (!isLeading()) return false;
+    // An unfit leader may be unable to finish any check, so only a known loss keeps it in its role.
+    const isUrgent = this.#options.whyUnfit() !== undefined;
+    const risk = await this.#options.checkLog?.(isUrgent);
+    if (risk !== undefined && isLeading()) {
+      const remains = !isUrgent || risk.code === "incomplete";
+      this.#options.onWarning(`${risk.message}. ${remains ? "This server remains the leader" : KEEP_DATA}`);
+      if (remains) return false;
+    }
     if (!isLeading() || (await prepare?.()) === false || !isLeading()) return false;
     this.#successor = successor;
     stop.resolve("hand over");
     return true;
-  }
-
-  async #checkLog(consequence: string): Promise<boolean> {
-    if ((await this.#options.checkLog?.()) !== false) return true;
-    this.#options.onWarning(`The shared log is incomplete, and has not been repaired yet. ${consequence}`);
-    return false;
   }
 
   /**
@@ -205,10 +209,8 @@ export class Member {
   /** `abortRequests` is called once the checkpoint store is no longer needed for a repair. */
   async close(abortRequests?: () => void): Promise<void> {
     this.#isClosing = true;
-    if (this.#role === "leading")
-      await this.#checkLog(
-        "Keep this server's data directory, which may have the only copy of acknowledged work",
-      );
+    const risk = this.#role === "leading" ? await this.#options.checkLog?.(true) : undefined;
+    if (risk !== undefined) this.#options.onWarning(`${risk.message}. ${KEEP_DATA}`);
     abortRequests?.();
     this.#stop.resolve("close");
     await this.#running;

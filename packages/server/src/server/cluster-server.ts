@@ -23,7 +23,7 @@ import { iso } from "../base/shown-time.ts";
 import { checkpointOwner, verifyCheckpoint, type CheckpointStorage } from "../cluster/checkpoint-storage.ts";
 import { Fitness, processorMs } from "../cluster/fitness.ts";
 import { forwarding, receiveForwarded } from "../cluster/forwarding.ts";
-import { checkBeforeHandover } from "../cluster/handover-check.ts";
+import { checkBeforeHandover, type HandoverRisk } from "../cluster/handover-check.ts";
 import { noteEntry, requireLastEntry } from "../cluster/last-entry.ts";
 import { LeaderWatch } from "../cluster/leader-watch.ts";
 import { receiveCalls } from "../cluster/linked-calls.ts";
@@ -281,7 +281,7 @@ class ClusterServer implements ClusterAccess {
       whyUnfit: () => this.#fitness.whyUnfit(),
       hasSuccessor: () => this.roster.hasSuccessor,
       askLeader: (leader, epoch) => fetchPendingBytes(client, leader, epoch),
-      checkLog: () => this.#checkLog(),
+      checkLog: (isUrgent) => this.checkLog(isUrgent),
       onRole: (state) => {
         this.#watch.update(state);
         if (this.#member.hasSeenAppend)
@@ -525,15 +525,12 @@ class ClusterServer implements ClusterAccess {
     return this.#checkpoints.keep(subject, this.#repair);
   }
 
-  async #checkLog(): Promise<boolean> {
+  async checkLog(isUrgent = false): Promise<HandoverRisk | undefined> {
     const repair = this.#repair;
     const { log } = this.#member;
-    if (repair === undefined || log === undefined) return true;
-    const { progress } = this.engine;
-    repair.expireCheck();
-    return checkBeforeHandover(systemClock, repair, () =>
-      repair.check(progress, () => this.#checkpoints.findNewest(log)),
-    );
+    if (repair === undefined || log === undefined) return undefined;
+    const check = (): Promise<void> => repair.checkNow(() => this.#checkpoints.findNewest(log));
+    return checkBeforeHandover(systemClock, repair, check, isUrgent);
   }
 
   info(): ClusterInfo {

@@ -1,0 +1,34 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { EntryMemory, MemoryEntries } from "@holdfast/storage/shared";
+
+import { checkBeforeHandover } from "./handover-check.ts";
+import { LogRepair } from "./log-repair.ts";
+
+/** Checks a log that starts at position 3. */
+async function riskOf(findCheckpoint: () => Promise<number>): Promise<string | undefined> {
+  const entries = new MemoryEntries(new EntryMemory());
+  for (const position of [1, 2, 3]) await entries.put(position, Uint8Array.of(position));
+  await entries.trim(2);
+  let now = 0;
+  const clock = {
+    elapsed: () => now,
+    after: (ms, wake) => {
+      const timer = setImmediate(() => {
+        now += ms;
+        wake();
+      });
+      return () => clearImmediate(timer);
+    },
+  };
+  const repair = new LogRepair({ clock, entries, log: { verify: async () => 0 }, values: new Map() });
+  return (await checkBeforeHandover(clock, repair, () => repair.checkNow(findCheckpoint), false))?.code;
+}
+
+it("a handover is safe only if the check finishes and finds no loss", async () => {
+  assert.equal(await riskOf(async () => 2), undefined);
+  assert.equal(await riskOf(async () => 1), "incomplete");
+  assert.equal(await riskOf(() => Promise.reject(new Error("status 503"))), "unverified");
+  assert.equal(await riskOf(() => new Promise(() => {})), "unverified");
+});
