@@ -102,6 +102,14 @@ if (postgresPrograms() === undefined) {
       assert.deepEqual(results, Array(3).fill([results[0][0], 0xff, 0]));
     });
 
+    it("ignore the servers' internal headers in a client's request", async () => {
+      for (const { adminUrl } of servers)
+        for (const name of ["x-holdfast-pending-append", "x-holdfast-report"]) {
+          const response = await fetch(`${adminUrl}/cluster`, { headers: { [name]: "text" } });
+          assert.match(await response.text(), /"servers"/);
+        }
+    });
+
     it("accept requests at every server", async () => {
       for (const server of servers)
         assert.deepEqual(await call(server, "/greeter/greet", "Ada"), { status: 200, body: "Hello, Ada!" });

@@ -357,6 +357,14 @@ function writeHead({ statusCode, rawHeaders }: IncomingMessage, res: HttpRespons
   res.writeHead(statusCode ?? UNAVAILABLE, headers);
 }
 
+/**
+ * Separates forwarded requests from the servers' own requests. A client chooses the headers of a forwarded request, and is not
+ * authenticated yet, so such a request must never reach `internal`.
+ */
+export function routePeerRequests(forwarded: PeerHandler, internal: PeerHandler): PeerHandler {
+  return (req, res) => (req.headers[FORWARDED_HEADER] === undefined ? internal : forwarded)(req, res);
+}
+
 /** Serves the requests that other servers forward. `handlerOf` returns undefined while this server is not the leader. */
 export function receiveForwarded(
   handlerOf: (source: Source) => HttpHandler | undefined,

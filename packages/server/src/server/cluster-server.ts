@@ -22,7 +22,7 @@ import { diskSpace } from "../base/disk-use.ts";
 import { iso } from "../base/shown-time.ts";
 import { checkpointOwner, verifyCheckpoint, type CheckpointStorage } from "../cluster/checkpoint-storage.ts";
 import { Fitness, processorMs } from "../cluster/fitness.ts";
-import { forwarding, receiveForwarded } from "../cluster/forwarding.ts";
+import { forwarding, receiveForwarded, routePeerRequests } from "../cluster/forwarding.ts";
 import { checkBeforeHandover, type HandoverRisk } from "../cluster/handover-check.ts";
 import { noteEntry, requireLastEntry } from "../cluster/last-entry.ts";
 import { LeaderWatch } from "../cluster/leader-watch.ts";
@@ -184,8 +184,9 @@ class ClusterServer implements ClusterAccess {
     const calls = receiveCalls(() => holder.server?.handlerFor("ingress"), onDefect, number);
     const listener = await PeerServer.listen(
       { host, port: values["cluster.port"], secret: peers?.secret ?? secret, name: directory.name },
-      (req, res) =>
+      routePeerRequests(forwarded, (req, res) =>
         holder.server === undefined ? res.destroy() : holder.server.#requests(forwarded)(req, res),
+      ),
       peers?.upgrades(calls) ?? calls,
     );
     opened.defer(() => listener.close());

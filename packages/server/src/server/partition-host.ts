@@ -1,6 +1,6 @@
 /** Connects a server that is one partition of several to its supervisor and to the other partitions. */
 
-import { receiveForwarded } from "../cluster/forwarding.ts";
+import { receiveForwarded, routePeerRequests } from "../cluster/forwarding.ts";
 import { receiveCalls } from "../cluster/linked-calls.ts";
 import { LocalServer } from "../cluster/local-socket.ts";
 import type { Node } from "../cluster/node.ts";
@@ -53,9 +53,10 @@ export async function servePeers(
   const host = "127.0.0.1";
   const { partition } = peers.placement;
   const upgrades = peers.upgrades(receiveCalls(() => handlers.ingress, onDefect, partition));
+  const forwarded = receiveForwarded((source) => handlers[source], onDefect, partition);
   const server = await PeerServer.listen(
     { host, port: 0, secret: peers.secret },
-    peers.requests(receiveForwarded((source) => handlers[source], onDefect, partition)),
+    routePeerRequests(forwarded, peers.requests(forwarded)),
     upgrades,
   );
   opened.defer(() => server.close());
