@@ -80,6 +80,18 @@ for (const [library, connect] of Object.entries({
           /^(failed|paused): [^]*(read.?only|Failed query: insert)/i,
         );
         assert.deepEqual(await run("SELECT id FROM orders"), [{ id: "kept" }]);
+        let commits = 0;
+        const once = { deduplicate: { key: "order-7", retention: "8d" }, undo: () => {} };
+        const results = [];
+        for (const fails of [false, true, false])
+          results.push(
+            await outcome(async (ctx) => {
+              const result = await transaction(ctx, db, "once", () => `commit ${++commits}`, once);
+              if (fails) throw new TerminalError(result);
+              return result;
+            }),
+          );
+        assert.deepEqual(results, ["commit 1", "failed: commit 1", "commit 2"]);
         await cleaned();
       },
     );

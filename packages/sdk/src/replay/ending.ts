@@ -49,6 +49,8 @@ interface Host extends Logged {
   readonly isOver: boolean;
   readonly isCancelAhead: boolean;
   readonly isCancelBehind: boolean;
+  /** Checks that can reject the handler's result before it is first recorded. */
+  readonly successChecks: ReadonlyArray<() => Promise<void>> | undefined;
   beforeOutput: (() => Promise<void>) | undefined;
   issue(command: IssuedCommand): Command | undefined;
   register(operation: Operation): void;
@@ -215,6 +217,8 @@ export class Ending {
     const { values } = this.#steps;
     const checked = output === undefined ? value : (await checkResult(host.notes, output, value)).value;
     const bytes = values.encode(checked, "result of the handler", values.output());
+    if (host.successChecks !== undefined && this.#commands.remaining === 0)
+      for (const check of host.successChecks) await check();
     if (this.#cancelled?.isEnding !== true) this.#output({ kind: "value", value: bytes });
   }
 

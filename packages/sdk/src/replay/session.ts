@@ -752,6 +752,7 @@ export class Session implements SdkEnd {
 
   /** A hook that awaits cleanup before the output is recorded, because no later replay could complete that cleanup. */
   beforeOutput: (() => Promise<void>) | undefined = undefined;
+  successChecks: Array<() => Promise<void>> | undefined = undefined;
   readonly #ending: Ending;
 
   runUndo(undoes: RunStep, ...[name, run, options]: Parameters<RunUndoStep>): Promise<unknown> {

@@ -5,7 +5,7 @@
  */
 import { decodeBase64, encodeBase64 } from "@holdfast/protocol";
 
-import { UsageError } from "../errors.ts";
+import { PauseError, UsageError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { firstRow, type DatabaseAdapter } from "./database.ts";
 import type { TransactionPlan } from "./function-call.ts";
@@ -70,6 +70,15 @@ export class CommitRecord {
 
   async read(): Promise<CommitState> {
     return this.#stateOf(await this.#plan.db.query(this.#select()));
+  }
+
+  /** Pauses the invocation if the commit in its journal has since been undone. */
+  async requireNotUndone(): Promise<void> {
+    if ((await this.read()).kind !== "undone") return;
+    throw new PauseError(
+      `the handler succeeded, but transaction ${JSON.stringify(this.#plan.name)} was undone before a restore or by another invocation. ` +
+        `Cancel the invocation, or apply the change yourself and resume it after you run: DELETE FROM ${this.#table} WHERE id = '${this.#id}'`,
+    );
   }
 
   /** Requires `lock`. */

@@ -165,6 +165,7 @@ function start(plan: Plan, limits: Limits, undo: Options["undo"]): Promise<unkno
     return Promise.prototype.then.call(step);
   };
   const steps = withTicket(plan, limits, {
+    hasUndo: undo !== undefined,
     issue: (run) => runStep(TICKET_PREFIX + name, run, { ...limits, role: "ticket" }),
     use: (run, one) =>
       runStep(name, run, {
@@ -187,6 +188,7 @@ function leaveToCaller(): void {
 }
 
 type StepRunner = {
+  readonly hasUndo?: boolean;
   issue(run: () => Promise<string>): Promise<unknown>;
   use(run: (step: StepContext) => Promise<unknown>, one: Try): Promise<unknown>;
 };
@@ -201,8 +203,14 @@ async function withTicket(plan: Plan, { retry }: Limits, steps: StepRunner): Pro
   for (let count = 0; count < TICKETS_MAX; count++) {
     const ticket = requireTicket(await steps.issue(() => tickets.issue()));
     const one: Try = { ticket };
+    let isReplayed = true;
+    const run = (step: StepContext): Promise<unknown> => {
+      isReplayed = false;
+      return useTicket({ ...plan, ticket, attempts }, step);
+    };
     try {
-      const value = await steps.use((step) => useTicket({ ...plan, ticket, attempts }, step), one);
+      const value = await steps.use(run, one);
+      if (isReplayed && steps.hasUndo === true) verifyBeforeSuccess(plan);
       one.recorded = { value };
       cleanUp(session, () => tickets.forget(ticket));
       return value;
@@ -217,6 +225,18 @@ async function withTicket(plan: Plan, { retry }: Limits, steps: StepRunner): Pro
   throw new UsageError(
     `transaction ${JSON.stringify(plan.name)} inserted ${TICKETS_MAX} rows into holdfast_transactions and could not read any of them back. All its statements must reach the same database.`,
   );
+}
+
+/** A restored journal can contain a commit and lack its undo. That is harmless only if the handler fails again. */
+function verifyBeforeSuccess({ session, openRecord }: Plan): void {
+  if (openRecord === undefined || session.start.isTrial === true) return;
+  const { awaitedSchemas } = session.environment;
+  (session.successChecks ??= []).push(() => {
+    const check = openRecord().then((record) => record.requireNotUndone());
+    // A test engine waits for the check before it advances its clock.
+    awaitedSchemas?.add(check);
+    return check.finally(() => awaitedSchemas?.delete(check));
+  });
 }
 
 /**
