@@ -15,6 +15,7 @@ import { outboxConnection } from "../outbox/outbox-connection.ts";
 import { OutboxTable } from "../outbox/outbox-table.ts";
 import { OutboxTaker } from "../outbox/outbox-taker.ts";
 import { Holdfast } from "./holdfast.ts";
+import { statusOf } from "./testing/semantics-harness.ts";
 import { intercepted, openShop } from "./testing/shop-database.ts";
 
 const ignore = () => {};
@@ -103,6 +104,41 @@ export function restoredDatabaseContract(kind) {
       assert.deepEqual(await ledger(), [-5, 5]);
       for (let count = 0; count < 2; count++) await restored.call(shop.pay, false);
       assert.deepEqual(await ledger(), [-5, 5, 5]);
+    });
+
+    it("pauses instead of succeeding if the commit was undone after the backup", async (t) => {
+      const { db, run, book, ledger } = await openShop(t, server);
+      const [booked, backedUp] = [Promise.withResolvers(), Promise.withResolvers()];
+      let inStock = backedUp.promise;
+      const shop = service("shop", {
+        async pay(ctx) {
+          const undo = (tx) => book(tx, -5);
+          await transaction(ctx, db, "book", (tx) => book(tx, 5), { deduplicate, undo });
+          if (await ctx.run("reserve", () => (booked.resolve(), inStock))) return "paid";
+          throw new TerminalError("out of stock");
+        },
+      });
+      const original = await open(t, undefined, [shop]);
+      const { invocationId: id } = await original.send(shop.pay);
+      await booked.promise;
+      const backup = await backUp(original);
+      inStock = true;
+      const restore = async (status) => {
+        const restored = await open(t, backup, [shop]);
+        await until(() => /completed|paused/.test(statusOf(restored, id)));
+        assert.equal(statusOf(restored, id), status);
+        return restored.handle(id);
+      };
+      backedUp.resolve(false);
+      await assert.rejects(original.handle(id).attach(), /out of stock/);
+      const paused = await restore("paused");
+      await paused.cancel();
+      await assert.rejects(paused.attach(), /Cancelled/);
+      assert.deepEqual(await ledger(), [-5, 5]);
+      await run("DELETE FROM holdfast_commits");
+      assert.equal(await (await restore("completed")).attach(), "paid");
+      await original.call(shop.pay);
+      assert.equal(await (await restore("completed")).attach(), "paid");
     });
 
     it("separates the keys of steps, and ignores and deletes expired commits", async (t) => {
@@ -217,11 +253,39 @@ export function restoredDatabaseContract(kind) {
         [startedRows(restored), taker.history.rejected.count, taker.checkedUntil],
         [[2], 1, 0],
       );
-      await run("UPDATE jobs_history SET handler = 'mail/send'");
+      await run("UPDATE jobs_history SET handler = 'mail/send' WHERE row_id = 1");
       while (await taker.history.maintain());
       assert.deepEqual([startedRows(restored), taker.history.rejected], [[1, 2], undefined]);
-      assert.equal((await run("SELECT id FROM jobs_history")).length, 1);
+      assert.equal((await run("SELECT id FROM jobs_history WHERE handler <> ''")).length, 1);
     });
+
+    for (const [event, statement] of [
+      ["the oldest retained row", "UPDATE jobs_history SET started_ms = 1, input = '7'"],
+      ["an empty history", "DELETE FROM jobs_history"],
+    ])
+      it(`reports a backup that is older than ${event}`, async (t) => {
+        const { run, take, insert, original } = await manualOutbox(t);
+        const tooOld = await backUp(original);
+        await insert([1, 2]);
+        await take(original);
+        await run(statement);
+        await (await take(original)).history.maintain();
+        const inputs = (await run("SELECT input FROM jobs_history")).map(({ input }) => input);
+        assert.deepEqual(inputs, [null]);
+        const covered = await open(t, await backUp(original), [mail]);
+        await insert([3]);
+        for (const engine of [original, covered]) {
+          assert.equal((await take(engine)).history.rejected, undefined);
+          assert.deepEqual(startedRows(engine), [1, 2, 3]);
+        }
+        const restored = await open(t, tooOld, [mail]);
+        await take(restored);
+        const { history } = await take(restored);
+        assert.match(history.rejected.reason, /the backup is older than the history/);
+        await run(`DELETE FROM jobs_history WHERE id = ${history.rejected.firstId}`);
+        await history.maintain();
+        assert.deepEqual([startedRows(restored), history.rejected], [[3], undefined]);
+      });
 
     it("recovers inputs in order, before newer rows, with the retention option", async (t) => {
       const { url, run } = await openShop(t, server);
@@ -229,7 +293,9 @@ export function restoredDatabaseContract(kind) {
       const cart = object("cart", { add: (ctx, item) => ctx.run("add", () => void inputs.push(item)) });
       const options = { outbox: { url, interval: "5ms", retention: "8d" } };
       const original = await open(t, undefined, [cart], options);
-      await until(() => run("SELECT id FROM holdfast_outbox_history").catch(() => false));
+      await until(
+        async () => (await run("SELECT id FROM holdfast_outbox_history").catch(() => [])).length > 0,
+      );
       const backup = await backUp(original);
       const insert = (item) =>
         run(

@@ -1,6 +1,9 @@
 /**
- * The SQL statements for the table that retains copies of started outbox rows. A copy is written once and never changed.
+ * The SQL statements for the table that retains copies of started outbox rows.
  * Its `engine_id`, `run_id` and `batch` are the parts of a claim that the engine recorded after it had started the row.
+ *
+ * An engine's oldest row is a marker with an empty handler. It stands for all rows up to its batch that have no copy, so the
+ * history covers a log only if that log contains the marker's batch.
  */
 
 import type { Dialect, OutboxAddress } from "./outbox-address.ts";
@@ -21,6 +24,8 @@ import {
 } from "./outbox-table.ts";
 
 const COPIED = "handler, object_key, scope, idempotency_key, delay, limit_key, queue";
+const CLEARED =
+  "handler = '', object_key = NULL, scope = NULL, idempotency_key = NULL, delay = NULL, limit_key = NULL, queue = NULL, input = NULL";
 
 /** IDs must not be reused, because the log refers to them. */
 const ID_COLUMN: Readonly<Record<Dialect, string>> = {
@@ -77,6 +82,14 @@ export class HistoryTable {
     );
   }
 
+  async addMarker(batchClaim: string, now: number): Promise<void> {
+    const [engine = "", run = "", batch] = batchClaim.split(":");
+    await this.#connection.query(
+      `INSERT INTO ${this.#table} (handler, row_id, claim, engine_id, run_id, batch, started_ms) ` +
+        `VALUES ('', 0, ${literal(batchClaim)}, ${literal(engine)}, ${literal(run)}, ${Number(batch)}, ${Math.round(now)})`,
+    );
+  }
+
   /** Lists the runs of an engine, with one index lookup for each. */
   async *runs(engine: string): AsyncGenerator<string> {
     for (let after = ""; ;) {
@@ -126,16 +139,20 @@ export class HistoryTable {
     });
   }
 
-  /** Deletes one page of the rows that the engine started before `time`. Resolves with true if more may remain. */
+  /**
+   * Deletes one page of the rows that the engine started before `time`, except for the newest, which first becomes the marker.
+   * Resolves with true if more may remain.
+   */
   async deleteBefore(engine: string, time: number): Promise<boolean> {
     const rows = await this.#connection.query(
-      `SELECT CAST(id AS ${SQL[this.#dialect].text}) FROM ${this.#table} ` +
-        `WHERE engine_id = ${literal(engine)} AND started_ms < ${Math.round(time)} LIMIT ${ROWS_PER_ROUND}`,
+      `SELECT CAST(id AS ${SQL[this.#dialect].text}) AS id_text, handler FROM ${this.#table} ` +
+        `WHERE engine_id = ${literal(engine)} AND started_ms < ${Math.round(time)} ORDER BY started_ms, id LIMIT ${ROWS_PER_ROUND + 1}`,
     );
-    if (rows.length > 0)
-      await this.#connection.query(
-        `DELETE FROM ${this.#table} WHERE ${among(rows.map(([id]) => String(id)))}`,
-      );
-    return rows.length === ROWS_PER_ROUND;
+    const ids = rows.map(([id]) => String(id));
+    if (textOf(rows.at(-1)?.[1]) !== undefined)
+      await this.#connection.query(`UPDATE ${this.#table} SET ${CLEARED} WHERE ${among(ids.slice(-1))}`);
+    if (ids.length > 1)
+      await this.#connection.query(`DELETE FROM ${this.#table} WHERE ${among(ids.slice(0, -1))}`);
+    return ids.length > ROWS_PER_ROUND;
   }
 }

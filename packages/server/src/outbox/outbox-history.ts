@@ -4,7 +4,7 @@
  * The log receives a row's start and receipt, then a new claim that names the row's batch, and then the removal of the
  * receipt. A log that ends at any point therefore contains the start exactly if it contains the receipt or that claim.
  *
- * The progress of a recovery is recorded only in the log, and the history is never changed. The same or another backup can
+ * The progress of a recovery is recorded only in the log, and never in the history. The same or another backup can
  * therefore be restored later, and an engine on a copy of the log cannot make this engine start one of its rows again.
  */
 
@@ -16,6 +16,7 @@ import { refusalOf } from "../ingress/outcome.ts";
 import type { Claims } from "./claims.ts";
 import type { HistoryTable } from "./history-table.ts";
 import { ROWS_PER_ROUND, storedError, type OutboxTable, type RowName } from "./outbox-table.ts";
+import type { Rejection } from "./rejection.ts";
 import { settleReplies } from "./remote-rows.ts";
 import { startInOrder, startRow, withinBytes, type RowLimits } from "./row-start.ts";
 
@@ -27,6 +28,12 @@ const MISSING = "outbox/history/missing/";
 const RECOVERED = "outbox/history/recovered/";
 /** IDs in keys have a fixed width, so that they sort as numbers. */
 const ID_DIGITS = 19;
+/** The rejection of the history's marker. A log lacks the marker only if the history does not cover that log. */
+const NOT_COVERED: Rejection = {
+  message:
+    "the backup is older than the history, so rows that started between the backup and this row's started_ms are lost. " +
+    "Restore a newer backup, or insert those rows again and delete this row",
+};
 
 export type HistoryOptions = { readonly table: HistoryTable; readonly retentionMs: number };
 
@@ -68,9 +75,12 @@ export class OutboxHistory {
 
   /** Finds and starts the rows that the log lacks. Call this before any receipt is removed. */
   async recover(hasReceipt: (row: RowName) => boolean): Promise<void> {
-    const { claims, table } = this.#parts;
+    const { engine, claims, table } = this.#parts;
     await table.ensure();
-    for await (const run of table.runs(claims.claimant.engine)) await this.#recordMissing(run, hasReceipt);
+    const runs: string[] = [];
+    for await (const run of table.runs(claims.claimant.engine)) runs.push(run);
+    if (runs.length === 0) await table.addMarker(await claims.next(), engine.now());
+    for (const run of runs) await this.#recordMissing(run, hasReceipt);
     this.#pass = undefined;
     do await this.#startPage();
     while (this.#pass !== undefined);
@@ -112,7 +122,9 @@ export class OutboxHistory {
       ({ historyId }) => documentText(engine.tables, keyOf(RECOVERED, historyId)) === undefined,
     );
     const starts = await startInOrder(engine, rows, (row) =>
-      startRow(engine, limits, row, { key: keyOf(RECOVERED, row.historyId), text: "" }),
+      row.handler === ""
+        ? Promise.resolve(NOT_COVERED)
+        : startRow(engine, limits, row, { key: keyOf(RECOVERED, row.historyId), text: "" }),
     );
     // No receipt may be in flight when a failed round is repeated.
     await Promise.allSettled(starts);
