@@ -4,7 +4,7 @@
  */
 import type { BatchRule } from "@holdfast/protocol";
 
-import type { CancelKey } from "./cancel-key.ts";
+import type { CancelClock, CancelKey, Origin } from "./cancel-key.ts";
 import type { Target } from "./rows.ts";
 
 /** Identifies a topic. `key` is "" if the event has none. */
@@ -14,6 +14,7 @@ export type NewEvent = TopicName & {
   /** Events with the same name, scope and ID are duplicates. */
   readonly id?: string | undefined;
   readonly value: Uint8Array;
+  readonly origin?: Origin | undefined;
 };
 
 /** The sender of a call or an event. Until it receives a cancellation, successors with its key and scope inherit its cutoffs. */
@@ -35,6 +36,7 @@ export type EventRow = {
   /** The sender's ID, or one that is derived from the position. */
   readonly id: string;
   readonly value: Uint8Array;
+  readonly origin?: Origin;
 };
 
 /** An event in its topic. */
@@ -102,6 +104,8 @@ export type Start = {
   readonly target: Target;
   readonly batch?: BatchRule;
   readonly predecessor?: Predecessor;
+  /** The clock of the sending handler's partition. */
+  readonly clock?: CancelClock;
 };
 
 /** An accepted event whose subscribers have not all been started. */
@@ -140,6 +144,10 @@ export type EventLogRow = {
   isBusy?: boolean;
   /** The number of unfinished sweeps (see `rules/cancel-on.ts`). Absent until an invocation has a cancel key. */
   cancelSweeps?: number;
+  /** Absent until there are several partitions and a `cancelOn` event. */
+  cancelClock?: CancelClock;
+  /** The partitions that have not been sent the current `cancelClock`. */
+  clockUnsentTo?: readonly number[];
   /** Maintained by the coordinator. Absent if empty. */
   lostSubscriptions?: LostSubscription[];
 };
@@ -153,4 +161,5 @@ export type EventMessage =
   | EmitMessage
   | (EventFields & { readonly kind: "event"; readonly position: number })
   | { readonly kind: "delete-events"; readonly events: readonly EventPointer[] }
+  | { readonly kind: "cancel-clock"; readonly clock: CancelClock }
   | { readonly kind: "event-pressure"; readonly isBusy: boolean };

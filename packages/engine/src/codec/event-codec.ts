@@ -23,22 +23,23 @@ export function jsonCodec<Row>(what: string): RowCodec<Row> {
   );
 }
 
+/** Precedes the status of an event without an origin. Real origins are numbered from 1. */
+const NO_ORIGIN = [0, 0] as const;
+
 export const EVENT_CODEC: RowCodec<RetainedEventRow> = rowCodec<RetainedEventRow>(
   "An event",
-  (writer, { position, id, value, ...status }) => {
+  (writer, { position, id, value, origin, ...status }) => {
     writeEvent(writer, { position, id, value });
-    if (Object.keys(status).length === 0) return;
-    // Two reserved numbers precede the status.
-    writer.uint(0);
-    writer.uint(0);
-    writer.string(JSON.stringify(status));
+    const hasStatus = Object.keys(status).length > 0;
+    for (const part of origin ?? (hasStatus ? NO_ORIGIN : [])) writer.uint(part);
+    if (hasStatus) writer.string(JSON.stringify(status));
   },
   (reader) => {
     const row = readEvent(reader);
     if (reader.done) return row;
-    reader.uint();
-    reader.uint();
-    return reader.done ? row : { ...row, ...(reader.json() as EventStatus) };
+    const origin = [reader.uint(), reader.uint()] as const;
+    if (reader.done) return { ...row, origin };
+    return { ...row, ...(origin[1] > 0 && { origin }), ...(reader.json() as EventStatus) };
   },
 );
 

@@ -1,5 +1,6 @@
 /** Applies the messages that carry events between partitions. See `rules/shared-events.ts`. */
 import type { EmitMessage, EventMessage } from "../event-rows.ts";
+import { advanceCancelClock } from "../rules/cancel-clock.ts";
 import { startCancelSweep } from "../rules/cancel-on.ts";
 import { deleteEvent, storeEvent } from "../rules/event-topics.ts";
 import { wakeWaiters } from "../rules/event-waits.ts";
@@ -12,6 +13,7 @@ import { acceptEvent } from "./emit-event.ts";
 export function applyEventMessage(fold: Fold, message: EventMessage, reservedIds?: string): void {
   const { events } = fold.tables;
   if (message.kind === "event-pressure") events.editLog().isBusy = message.isBusy;
+  else if (message.kind === "cancel-clock") advanceCancelClock(fold.tables, message.clock);
   else if (message.kind === "emit") acceptRemote(fold, message, reservedIds);
   else if (message.kind === "delete-events")
     for (const event of message.events) deleteEvent(fold.tables, event);

@@ -57,6 +57,7 @@ function applyMessage(fold: Fold, from: number, message: PartitionMessage, reser
     case "event":
     case "event-pressure":
     case "delete-events":
+    case "cancel-clock":
       return applyEventMessage(fold, message, reservedId);
     case "stream-write":
     case "stream-close":

@@ -10,6 +10,7 @@ import { isEighthEdition } from "../limits.ts";
 import type { Invocation, InvocationExtras, Target } from "../rows.ts";
 import { topicKey } from "../tables/event-tables.ts";
 import type { Tables } from "../tables/tables.ts";
+import { clockCovers } from "./cancel-clock.ts";
 import { eventAt } from "./event-topics.ts";
 
 /** Returns the `cancelOn` option in the newest revision of a handler. */
@@ -53,7 +54,8 @@ export function predecessorOf(
 
 /** Returns the cutoff of a call that this partition accepts now. */
 export function currentCutoff({ events }: Tables): Cutoff {
-  return { after: events.log.position };
+  const { position: after, cancelClock: clock } = events.log;
+  return { after, ...(clock && { clock }) };
 }
 
 /** Adds the cancel key to the extras of a handler's call or send. */
@@ -84,11 +86,14 @@ export function cancellingEvent(
   { scope }: Target,
   { key, events, appliedUpTo = 0 }: CancelKey,
 ): { readonly name: string; readonly id: string } | undefined {
-  for (const { name, after } of events) {
+  for (const { name, after, clock = {} } of events) {
     const topic = tables.events.topics.get(topicKey({ name, key, scope }));
-    if (topic === undefined || topic.first === topic.next) continue;
-    const { position, id } = eventAt(tables, topic, topic.next - 1);
-    if (position > Math.max(after, appliedUpTo)) return { name, id };
+    if (topic === undefined) continue;
+    for (let offset = topic.next - 1; offset >= topic.first; offset--) {
+      const event = eventAt(tables, topic, offset);
+      if (event.position <= Math.max(after, appliedUpTo)) break;
+      if (!clockCovers(clock, event)) return { name, id: event.id };
+    }
   }
   return undefined;
 }

@@ -8,6 +8,7 @@ import { growInMemory } from "../testing/grow-in-memory.ts";
 import { MemoryRows } from "../testing/memory-rows.ts";
 import { Partitions } from "../testing/partitions.ts";
 import { World } from "../testing/world.ts";
+import { clockCovers } from "./cancel-clock.ts";
 
 function stateOf({ status, attempt, cancelledInAttempt }): string {
   if (status === "completed" && attempt === 0) return "never ran";
@@ -114,17 +115,14 @@ it("cancels successors that the event overtakes on their way to another partitio
 });
 
 for (const isEventFirst of [true, false])
-  it(`cancels only the send before a handler's event if the ${isEventFirst ? "event" : "send"} arrives first`, () => {
+  it(`keeps a handler's order of sends and events if the ${isEventFirst ? "event arrives" : "sends arrive"} first`, () => {
     const all = new Partitions(3, KEYED_SERVICES);
     const key = all.keyIn(2);
     const from = sendKeyed(all.at(1), "sync/other");
     const send = () => sendKeyed(all.at(1), `org/${key}/work`, { from, delayMs: 1_000 });
-    const ids = [send(), ...emitKeyed(all.at(1), "stop", key, { from })];
-    if (!isEventFirst) all.deliver(1, 2);
-    all.deliver(1, 0);
-    // The server proposes the handler's next send only after these deliveries.
-    for (const to of [1, 2]) all.deliver(0, to);
-    ids.push(send());
+    const ids = [send(), ...emitKeyed(all.at(1), "stop", key, { from }), send()];
+    all.deliver(1, isEventFirst ? 0 : 2);
+    all.deliver(0, 2);
     all.recover();
     all.settle();
     assert.deepEqual(
@@ -133,23 +131,77 @@ for (const isEventFirst of [true, false])
     );
   });
 
-it("applies an event that is in transit when the number of partitions grows", () => {
+for (const path of [
+  [1, 2],
+  [1, 2, 0],
+  [1, 2, 3],
+  [0, 1, 2],
+])
+  it(`spares work that follows the event through the partitions ${path.join(", ")}`, () => {
+    const all = new Partitions(4, KEYED_SERVICES);
+    const last = all.at(path.at(-1));
+    const earlier = sendKeyed(last, "sync/page", { group: "a" });
+    let from = sendKeyed(all.at(path[0]), "sync/other");
+    emitKeyed(all.at(path[0]), "stop", "a", { from });
+    for (const [index, to] of path.slice(1).entries()) {
+      from = sendKeyed(all.at(path[index]), `org/${all.keyIn(to)}/work`, { from });
+      all.deliver(path[index], to);
+    }
+    const later = [
+      sendKeyed(last, "sync/page", { from, group: "a" }),
+      ...emitKeyed(last, "page", "a", { from }),
+    ];
+    if (path.at(-1) !== 0) all.deliver(path.at(-1), 0);
+    const states = () => {
+      all.settle();
+      return [earlier, ...later].map((id) => stateOf(all.row(id)));
+    };
+    assert.deepEqual(states(), ["cancelled", "running", "running"]);
+    emitKeyed(last, "stop", "a", { from });
+    assert.deepEqual(states(), ["cancelled", "cancelled", "cancelled"]);
+    all.recover();
+  });
+
+it("counts the clock as a message, as the acknowledgments in existing logs do", () => {
+  const all = new Partitions(3, KEYED_SERVICES);
+  const from = sendKeyed(all.at(1), "sync/other");
+  emitKeyed(all.at(1), "stop", "a", { from });
+  sendKeyed(all.at(1), `org/${all.keyIn(2)}/work`, { from });
+  all.deliver(1, 2);
+  assert.equal(all.at(2).tables.partitions.link(1).received, 2);
+});
+
+it("keeps the order of events and calls when the number of partitions grows", () => {
   const logs = new Map();
   const applied = (record, _, tables) => void logs.set(tables, [...(logs.get(tables) ?? []), record]);
   const all = new Partitions(2, KEYED_SERVICES, { watcher: { applied } });
   const from = sendKeyed(all.at(1), "sync/other");
   const earlier = sendKeyed(all.at(1), "sync/page", { from, group: "a" });
   emitKeyed(all.at(1), "stop", "a", { from });
+  const later = sendKeyed(all.at(1), "sync/page", { from, group: "a" });
   const stores = Array.from({ length: 4 }, () => new MemoryRows());
   const old = all.worlds.map(({ tables }) => ({ rows: new MemoryRows(), records: logs.get(tables) }));
   growInMemory(all.layout, old, stores);
 
   const grown = stores.map((rows) => new Tables(rows));
-  assert.deepEqual(
-    grown.flatMap(({ invocations }) => invocations.get(earlier)?.cancelledInAttempt ?? []),
-    [1],
+  const rows = [earlier, later].flatMap((id) =>
+    grown.flatMap(({ invocations }) => invocations.get(id) ?? []),
   );
-  assert.equal(new Set(grown.map(({ events }) => events.log.position)).size, 1);
+  assert.deepEqual(
+    rows.map(({ cancelledInAttempt }) => cancelledInAttempt),
+    [1, 0],
+  );
+  const clocks = [
+    rows[1].extras.cancelKey.events[0].clock,
+    ...grown.map(({ events }) => events.log.cancelClock),
+  ];
+  for (const partition of [1, 2, 3]) {
+    const next = {
+      position: grown[0].events.log.position + 1,
+      origin: [partition, grown[partition].meta.nextTimerSeq],
+    };
+    assert.ok(!clocks.some((clock) => clockCovers(clock, next)), `the next event of partition ${partition}`);
+  }
 });
 
 it("applies neither cancelOn nor replacement on acceptance in the seventh edition", () => {

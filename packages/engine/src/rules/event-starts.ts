@@ -58,7 +58,7 @@ function runStarts(fold: Fold): void {
 
 function cancelKeyOfStart(
   { tables }: Fold,
-  { target, predecessor }: Start,
+  { target, predecessor, clock }: Start,
   event: BatchedEvent,
 ): CancelKey | undefined {
   if (cancelOnOf(tables, target) === undefined) return undefined;
@@ -67,7 +67,13 @@ function cancelKeyOfStart(
     ...predecessor,
     events: predecessor.events.filter(({ name }) => name !== event.name),
   };
-  return cancelKeyOf(tables, target, event.key, { after: event.position }, inherited);
+  return cancelKeyOf(
+    tables,
+    target,
+    event.key,
+    { after: event.position, ...(clock && { clock }) },
+    inherited,
+  );
 }
 
 /** Removes the events that a `cancelOn` event cancels from the batches that have not started. */
@@ -135,6 +141,7 @@ export function startBatch(fold: Fold, key: string): void {
     batch,
     batch.events,
     true,
+    // The clock is omitted, because it can cover an event that was sent after those of the batch.
     cancelKeyOf(fold.tables, batch.target, common, { after: fold.tables.events.log.position }),
   );
 }

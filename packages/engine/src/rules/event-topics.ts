@@ -9,6 +9,7 @@ import type {
   TopicRow,
 } from "../event-rows.ts";
 import { defaultFoldSettings, isEighthEdition } from "../limits.ts";
+import { COORDINATOR } from "../placement.ts";
 import { cancelListOf } from "../tables/cancel-lists.ts";
 import {
   eventIdKey,
@@ -20,6 +21,7 @@ import {
 } from "../tables/event-tables.ts";
 import type { Subscriber } from "../tables/subscribers.ts";
 import type { Tables } from "../tables/tables.ts";
+import { advanceCancelClock } from "./cancel-clock.ts";
 import type { Fold } from "./fold.ts";
 import { uncountMissed } from "./lost-subscriptions.ts";
 import { setTimer, timeAfter } from "./timers.ts";
@@ -53,11 +55,19 @@ export function storeEvent(fold: Fold, event: NewEvent, given?: number, status: 
   const log = tables.events.editLog();
   const position = given ?? Math.max(log.position + 1, fold.at * POSITIONS_PER_MS);
   log.position = position;
-  if (tables.partitions.placement !== undefined) log.sharedAfter ??= position - 1;
+  if (tables.partitions.placement !== undefined) {
+    log.sharedAfter ??= position - 1;
+    if (handlersCancelledBy(tables, event.name) !== undefined)
+      advanceCancelClock(tables, { [COORDINATOR]: position });
+  }
   const key = topicKey(event);
   const topic = editTopic(tables, key);
   const row = { position, id: event.id ?? `evt_${position.toString(36)}`, value: event.value };
-  tables.events.events.insert(eventKey(topic, topic.next), { ...row, ...status }, true);
+  tables.events.events.insert(
+    eventKey(topic, topic.next),
+    { ...row, ...(event.origin && { origin: event.origin }), ...status },
+    true,
+  );
   topic.next += 1;
   if (event.id !== undefined) tables.events.ids.insert(eventIdKey(event, event.id), position);
   startEventRetention(fold, key, handlersCancelledBy(tables, event.name) && CANCEL_RETENTION_MS);

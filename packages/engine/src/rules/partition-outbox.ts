@@ -7,9 +7,12 @@ import { OUTBOX_BYTES_MAX, OUTBOX_MESSAGES_MAX } from "../limits.ts";
 import type { PartitionMessage } from "../partition-rows.ts";
 import { messageKey } from "../tables/partition-tables.ts";
 import type { Tables } from "../tables/tables.ts";
+import { takeUnsentClock } from "./cancel-clock.ts";
 import type { Fold, Refusal } from "./fold.ts";
 
 export function sendMessage(fold: Fold, to: number, message: PartitionMessage): void {
+  const clock = takeUnsentClock(fold.tables, to);
+  if (clock !== undefined) sendMessage(fold, to, { kind: "cancel-clock", clock });
   const { partitions } = fold.tables;
   const link = partitions.editLink(to);
   const bytes = encodePartitionMessage(message, fold.at);

@@ -79,3 +79,13 @@ export async function confirmSubscribers(
       : { ...result, started: result.started.map((each) => confirmed.get(each) ?? each) },
   );
 }
+
+/** During a rolling upgrade, an older coordinator asks whether this partition has durably applied the message with this number. */
+export const CONFIRM_RECEIPT: Procedure<number, boolean> = { name: "confirm-receipt" };
+
+export async function confirmReceipt(engine: EngineAccess, last: number): Promise<boolean> {
+  await awaitCoordinator(engine, last);
+  const { received } = engine.tables.partitions.link(COORDINATOR);
+  await new Promise<void>((resolve, reject) => engine.whenDurable(resolve, reject));
+  return received >= last;
+}

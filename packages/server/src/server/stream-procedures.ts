@@ -1,7 +1,12 @@
 import { outputIn, STEP_OUTPUT } from "../admin/invocations/step-output.ts";
 import { CANCEL_WRITERS, cancelOwnWriters } from "../engine/cancel-writers.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
-import { FIND_SUBSCRIBERS, findSubscribers } from "../engine/remote-subscribers.ts";
+import {
+  CONFIRM_RECEIPT,
+  confirmReceipt,
+  FIND_SUBSCRIBERS,
+  findSubscribers,
+} from "../engine/remote-subscribers.ts";
 import { AWAIT_WRITER, awaitWriter, DESCRIBE_WRITER, describeWriter } from "../engine/remote-writers.ts";
 
 /** Serves the requests of other partitions about streams and events. Does nothing if there is one partition. */
@@ -10,5 +15,6 @@ export function serveStreamProcedures(engine: EngineAccess): void {
   engine.partitions?.serve(AWAIT_WRITER, (input) => awaitWriter(engine, input));
   engine.partitions?.serve(CANCEL_WRITERS, (input) => cancelOwnWriters(engine, input));
   engine.partitions?.serve(STEP_OUTPUT, (input) => outputIn(engine, input));
+  engine.partitions?.serve(CONFIRM_RECEIPT, (input) => confirmReceipt(engine, input));
   engine.partitions?.serve(FIND_SUBSCRIBERS, (input) => findSubscribers(engine, input));
 }

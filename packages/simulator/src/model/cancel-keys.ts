@@ -40,7 +40,7 @@ export function cancelKeyFor(
   target: Target,
   group: string | undefined,
   predecessor?: Predecessor,
-  startedBy?: Partial<ModelEvent>,
+  startedBy?: Partial<ModelEvent> & { readonly clock?: Cutoff["clock"] },
 ): CancelKey | undefined {
   const names = cancelOnOf(state, target);
   const sharedCutoff = (name: string) =>
@@ -51,7 +51,8 @@ export function cancelKeyFor(
   if (key === undefined || names.length === 0) return undefined;
   const isSuccessor =
     predecessor?.hasReceivedCancel === false && predecessor.key === key && predecessor.scope === target.scope;
-  const now: Cutoff = { after: state.eventPosition };
+  const clock = startedBy === undefined ? state.cancelClock : startedBy.clock;
+  const now: Cutoff = { after: state.eventPosition, ...(clock && { clock }) };
   return {
     key,
     events: names.map((name) => (isSuccessor ? sharedCutoff(name) : undefined) ?? { name, ...now }),
@@ -82,5 +83,20 @@ export function hasCancelEvent(
     .filter(
       (event) => event.key === key && event.scope === (target.scope ?? "") && event.position > appliedUpTo,
     )
-    .some((event) => events.some((cutoff) => cutoff.name === event.name && event.position > cutoff.after));
+    .some((event) => events.some((cutoff) => cutoff.name === event.name && follows(event, cutoff)));
+}
+
+function follows(
+  { position, origin: [partition, sequence] = [0, position] }: ModelEvent,
+  { after, clock = {} }: Cutoff,
+): boolean {
+  return position > Math.max(after, clock[0] ?? 0) && sequence > (clock[partition] ?? 0);
+}
+
+export function advanceClock(state: ModelState, clock: NonNullable<Cutoff["clock"]>): void {
+  for (const [partition, value] of Object.entries(clock)) {
+    if (value <= (state.cancelClock?.[Number(partition)] ?? 0)) continue;
+    state.cancelClock = { ...state.cancelClock, [partition]: value };
+    state.clockSentTo = [];
+  }
 }

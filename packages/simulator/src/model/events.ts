@@ -33,7 +33,7 @@ import {
 } from "@holdfast/protocol";
 
 import { closesCircle } from "./calls.ts";
-import { cancelKeyFor, hasCancelEvent, isCancelEvent, predecessorOf } from "./cancel-keys.ts";
+import { advanceClock, cancelKeyFor, hasCancelEvent, isCancelEvent, predecessorOf } from "./cancel-keys.ts";
 import { applyCancelEvent } from "./cancel-on.ts";
 import { entryOf } from "./journal.ts";
 import { answer } from "./lifecycle.ts";
@@ -70,7 +70,7 @@ export function emitCommand(
 
 export function emit(state: ModelState, sent: NewEvent, recipients: readonly Recipient[], sender?: Sender) {
   if (!isValid(sent, sent.value.length)) throw new Refused("event-invalid");
-  const { id } = sent;
+  const { name, id } = sent;
   const isDuplicate = isRetained(state, sent);
   const subscribers = isDuplicate ? [] : recipients.flatMap((each) => resolve(state, sent, each, sender));
   sender?.record();
@@ -78,7 +78,9 @@ export function emit(state: ModelState, sent: NewEvent, recipients: readonly Rec
   const partition = state.placement?.partition ?? 0;
   if (partition > 0) {
     const { value: bytes, ...fields } = sent;
-    send(state, 0, { kind: "emit", event: fields, starts: subscribers, bytes });
+    const origin = isCancelEvent(state, name) ? ([partition, state.takeNumber()] as const) : undefined;
+    send(state, 0, { kind: "emit", event: { ...fields, origin }, starts: subscribers, bytes });
+    if (origin !== undefined) advanceClock(state, { [partition]: origin[1] });
     return { id, existed: false };
   }
   const event = accept(state, sent, subscribers);
@@ -117,8 +119,8 @@ function accept(state: ModelState, sent: NewEvent, subscribers: readonly Subscri
 function publish(state: ModelState, event: ModelEvent, subscribers: readonly Subscriber[]): void {
   applyCancelEvent(state, event);
   for (const subscriber of subscribers) {
-    const { target, batch, predecessor } = subscriber;
-    const cancelKey = cancelKeyFor(state, target, undefined, predecessor, event);
+    const { target, batch, predecessor, clock } = subscriber;
+    const cancelKey = cancelKeyFor(state, target, undefined, predecessor, { ...event, clock });
     if (batch === undefined) start(state, { ...subscriber, events: [event] }, false, cancelKey);
     else if (!hasCancelEvent(state, { target, cancelKey })) collect(state, subscriber, batch, event);
   }
@@ -158,21 +160,23 @@ function resolve(
       target,
       ...(batch && { batch }),
       ...(sender?.predecessor && { predecessor: sender.predecessor }),
+      ...(sender && state.cancelClock && { clock: state.cancelClock }),
     },
   ];
 }
 
 function store(
   state: ModelState,
-  { name, key, scope = "", id, value }: NewEvent,
+  { name, key, scope = "", id, value, origin }: NewEvent,
   assigned?: number,
 ): ModelEvent {
   const topic = topicName(name, key, scope);
   useTopic(state, topic);
   const position = assigned ?? Math.max(state.eventPosition + 1, state.now * POSITIONS_PER_MS);
   state.eventPosition = position;
+  if (state.placement !== undefined && isCancelEvent(state, name)) advanceClock(state, { 0: position });
   const identity = { id: id ?? `evt_${position.toString(36)}`, hasOwnId: id !== undefined };
-  const event = { topic, name, key, scope, position, ...identity, value };
+  const event = { topic, name, key, scope, position, ...identity, origin, value };
   state.events.push(event);
   const retentionMs = state.settings.eventRetentionMs ?? defaultFoldSettings.eventRetentionMs;
   const due = latest(state.now + Math.max(retentionMs, isCancelEvent(state, name) ? DAY_MS : 0));
@@ -212,7 +216,12 @@ export function startBatch(state: ModelState, name: string): void {
   state.clearTimers(({ id }) => id === name);
   if (batch === undefined) return;
   const [key, ...others] = new Set(batch.events.map((event) => event.key));
-  start(state, batch, true, cancelKeyFor(state, batch.target, others.length === 0 ? key : undefined));
+  start(
+    state,
+    batch,
+    true,
+    cancelKeyFor(state, batch.target, others.length === 0 ? key : undefined, undefined, {}),
+  );
 }
 
 /** Starts a subscriber, unless it is a workflow that already has a run. */

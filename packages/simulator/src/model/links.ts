@@ -35,6 +35,10 @@ export function linkTo({ links }: ModelState, partition: number): ModelLink {
 
 /** Appends a message to an outbox. */
 export function send(state: ModelState, to: number, message: ModelMessage): void {
+  if (state.cancelClock !== undefined && !state.clockSentTo.includes(to)) {
+    state.clockSentTo.push(to);
+    send(state, to, { kind: "cancel-clock", clock: state.cancelClock });
+  }
   const { acknowledged, outbox } = linkTo(state, to);
   outbox.push(message);
   state.sent.push({ to, number: acknowledged + outbox.length, message });

@@ -320,6 +320,9 @@ export class ModelState {
   eventPosition = 0;
   /** The position of each topic's newest expired event. */
   readonly expiredEvents = new Map<string, number>();
+  cancelClock: Readonly<Record<number, number>> | undefined;
+  /** The partitions that have been sent the current `cancelClock`. */
+  clockSentTo: number[] = [];
   readonly batches = new Map<string, ModelBatch>();
   /** The effects of the current record. */
   effects: ModelEffect[] = [];

@@ -6,6 +6,7 @@
 import { decodePartitionMessage, decodeRecords, must, type ReceiveRecord } from "@holdfast/engine";
 
 import { probe } from "./callees.ts";
+import { advanceClock } from "./cancel-keys.ts";
 import { followConfiguration } from "./configuration.ts";
 import { runStack, runStop } from "./deferred-stops.ts";
 import { receiveEvent } from "./events.ts";
@@ -51,6 +52,8 @@ export function applyMessage(state: ModelState, from: number, message: ModelMess
     case "signal":
       state.affected.add(message.id);
       return applySignal(state, message);
+    case "cancel-clock":
+      return advanceClock(state, message.clock);
     case "emit":
     case "event":
       return receiveEvent(state, message);

@@ -1,6 +1,6 @@
 /** The model's state of streams, lists and events. */
 
-import type { SequenceEntry, Target } from "@holdfast/engine";
+import type { NewEvent, SequenceEntry, Target } from "@holdfast/engine";
 
 export type ModelStreamEntry = SequenceEntry & { readonly at: number };
 
@@ -26,6 +26,7 @@ export type ModelEvent = {
   readonly scope: string;
   readonly position: number;
   readonly id: string;
+  readonly origin: NewEvent["origin"];
   readonly hasOwnId: boolean;
   readonly value: Uint8Array;
 };

@@ -8,7 +8,9 @@ import {
 
 import type { Recipient, TopicName } from "../../event-rows.ts";
 import { COORDINATOR } from "../../placement.ts";
+import { advanceCancelClock } from "../../rules/cancel-clock.ts";
 import { predecessorOf } from "../../rules/cancel-keys.ts";
+import { handlersCancelledBy } from "../../rules/event-topics.ts";
 import { requestEvent } from "../../rules/event-waits.ts";
 import type { Refusal } from "../../rules/fold.ts";
 import { sendMessage } from "../../rules/partition-outbox.ts";
@@ -29,12 +31,23 @@ export function emitEventCommand(
   if ("code" in plan) return plan;
   record();
   if (plan.isDuplicate) return undefined;
+  const { tables } = context.fold;
+  const { placement, isCoordinator } = tables.partitions;
   const predecessor = predecessorOf(context.row, command);
-  const starts = plan.starts.map((start) => ({ ...start, ...(predecessor && { predecessor }) }));
-  if (context.fold.tables.partitions.isCoordinator) acceptEvent(context.fold, event, starts);
+  const clock = tables.events.log.cancelClock;
+  const starts = plan.starts.map((start) => ({
+    ...start,
+    ...(predecessor && { predecessor }),
+    ...(clock && { clock }),
+  }));
+  if (placement === undefined || isCoordinator) acceptEvent(context.fold, event, starts);
   else {
     const { value: bytes, ...fields } = event;
-    sendMessage(context.fold, COORDINATOR, { kind: "emit", event: fields, starts, bytes });
+    const ordered = handlersCancelledBy(tables, event.name) && {
+      origin: [placement.partition, tables.takeNumber()] as const,
+    };
+    sendMessage(context.fold, COORDINATOR, { kind: "emit", event: { ...fields, ...ordered }, starts, bytes });
+    if (ordered !== undefined) advanceCancelClock(tables, Object.fromEntries([ordered.origin]));
   }
   return undefined;
 }
