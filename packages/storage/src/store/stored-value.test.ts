@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readFileSync, statSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { describe, it } from "node:test";
@@ -8,6 +8,7 @@ import zlib from "node:zlib";
 import { TemporaryDirectory } from "@holdfast/testkit";
 import fc from "fast-check";
 
+import { inspectDataDirectory } from "../doctor.ts";
 import { SqliteStore } from "./sqlite-store.ts";
 import { PRESENT_FORMAT } from "./store-format.ts";
 import { damageIn } from "./store-verification.ts";
@@ -106,6 +107,12 @@ describe("a stored value", () => {
       assert.deepEqual(found, [{ table: "objects", key: "a", what: "it does not match its checksum" }]);
       await using store = await SqliteStore.open({ dir, checkedBytesMax: 0 });
       assert.throws(() => store.get("objects", "a"), StoreCorruptError);
+      await store.close();
+      assert.deepEqual((await inspectDataDirectory(dir)).store.damage, [
+        'objects, row "a": it does not match its checksum',
+      ]);
+      // The failed read has marked the store, which would make the next case fail when it opens the store.
+      rmSync(`${path}.damaged`);
     }
   });
 });
