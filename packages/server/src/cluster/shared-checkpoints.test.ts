@@ -18,6 +18,17 @@ test("a small log is checkpointed before it fills up, and two checkpoints remain
   assert.deepEqual(shop.warnings, []);
 });
 
+test("a store that fails its check neither replaces a checkpoint nor allows a trim", async () => {
+  const shop = new Installation();
+  const { subject, write } = await shop.lead();
+  await write(2);
+  const before = [shop.names, shop.database.first];
+  subject.store = { verify: fail };
+  await write(2);
+  assert.deepEqual([shop.names, shop.database.first], before);
+  assert.equal(shop.warnings.length, 2);
+});
+
 test("a restored log neither relies on nor removes the checkpoints of the abandoned history", async () => {
   const shop = new Installation();
   const original = await shop.lead();

@@ -1,6 +1,7 @@
 /** Writes the checkpoints in shared storage, which outlive any server. Only the leader writes them. */
 
 import { reasonOf } from "@holdfast/protocol";
+import type { CheckpointStore } from "@holdfast/storage";
 import type { PackedBackup } from "@holdfast/storage/backup";
 import type { SharedLog } from "@holdfast/storage/shared";
 
@@ -41,6 +42,7 @@ export type SharedCheckpointsOptions = CheckpointCatalogOptions & {
 /** The source from which the leader writes checkpoints. */
 export type Checkpointed = {
   readonly log: SharedLog;
+  readonly store?: Pick<CheckpointStore, "verify">;
   /** The position up to which the log is durable. */
   readonly progress: number;
   /** The number of bytes that this process has logged. */
@@ -146,6 +148,10 @@ export class SharedCheckpoints {
 
   /** Writes and verifies a checkpoint, and returns its position. */
   async #make(subject: Checkpointed, signal: AbortSignal): Promise<number> {
+    // The hashes of a checkpoint do not reveal damage that the store already had. Damage that occurs after this check can enter
+    // only this checkpoint, and the catalog allows a trim to it only after the next one, which checks the store again.
+    await subject.store?.verify?.(signal);
+    signal.throwIfAborted();
     const { name, position } = await this.#upload(subject);
     await this.#catalog.add(name, subject.log, signal);
     return position;

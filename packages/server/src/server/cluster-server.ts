@@ -515,6 +515,7 @@ class ClusterServer implements ClusterAccess {
     });
     const subject = {
       log,
+      store: engine.store,
       get progress() {
         return engine.progress;
       },

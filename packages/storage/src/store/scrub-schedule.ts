@@ -1,6 +1,7 @@
-/** Runs `scrub` in its own thread, shortly after a store is opened and then periodically. */
+/** Runs `scrub` in its own thread, shortly after a store is opened and then periodically, or on demand. */
 
 import { clearTimeout, setTimeout } from "node:timers";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import { SearchThread } from "./search-thread.ts";
 
@@ -9,6 +10,7 @@ const FIRST_MS = 30_000;
 const INTERVAL_MS = 6 * 60 * 60_000;
 const SLICE_MS = 10;
 const PAUSE_MS = 90;
+const SLICE_WAIT_MS = 100;
 
 export type ScrubScheduleOptions = {
   readonly path: string;
@@ -23,6 +25,10 @@ export class ScrubSchedule {
   readonly #options: ScrubScheduleOptions;
   /** Exists only during a scrub. */
   #thread: SearchThread | undefined;
+  readonly #verifications = new Set<Promise<void>>();
+  #verificationSlice: Promise<boolean> | undefined;
+  #interruption: Promise<void> | undefined;
+  #isClosed = false;
   #timer: NodeJS.Timeout | undefined;
   #slice: Promise<void> | undefined;
 
@@ -31,7 +37,41 @@ export class ScrubSchedule {
     this.#schedule(options.firstMs ?? FIRST_MS);
   }
 
+  /** Runs an additional scrub without pauses. Rejects if it finds damage or does not finish. */
+  verify(signal: AbortSignal): Promise<void> {
+    const running: Promise<void> = this.#verify(signal).finally(() => this.#verifications.delete(running));
+    this.#verifications.add(running);
+    return running;
+  }
+
+  async #verify(signal: AbortSignal): Promise<void> {
+    const { path, file } = this.#options;
+    const thread = new SearchThread({ path });
+    try {
+      do {
+        await this.#interruption;
+        signal.throwIfAborted();
+        if (this.#isClosed) throw new Error(`Cannot check the store ${path}: it is closed`);
+        this.#verificationSlice = thread.scrub(file(), SLICE_MS);
+      } while (!(await this.#verificationSlice));
+    } finally {
+      await thread.close();
+    }
+  }
+
+  /**
+   * Runs `action` between two slices of `verify`, whose snapshots would otherwise keep the write-ahead log from being emptied.
+   * The wait is limited, so that a slow slice does not block commits. `action` must not reject.
+   */
+  betweenSlices(action: () => Promise<void>): Promise<void> {
+    if (this.#verifications.size === 0) return action();
+    this.#interruption = Promise.race([this.#verificationSlice, sleep(SLICE_WAIT_MS)]).then(action, action);
+    return this.#interruption;
+  }
+
   async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.allSettled(this.#verifications);
     // A running slice schedules the next one.
     await this.#slice;
     clearTimeout(this.#timer);

@@ -228,6 +228,10 @@ export class SqliteStore implements CheckpointStore {
     return this.#searched(this.#longSearches.failures(query));
   }
 
+  verify(signal: AbortSignal): Promise<void> {
+    return this.#searched(this.#scrubs.verify(signal));
+  }
+
   async #searched<T>(search: Promise<T>): Promise<T> {
     try {
       return await search;
@@ -384,7 +388,7 @@ export class SqliteStore implements CheckpointStore {
       this.#reader.exec("COMMIT");
       this.#state = undefined;
       this.#known.betweenCommits();
-      this.#settled = thread.settle();
+      this.#settled = this.#scrubs.betweenSlices(() => thread.settle());
       thread.release();
     }
   }

@@ -109,6 +109,25 @@ describe("a scrub", () => {
     }
   });
 
+  it("runs on demand, and rejects unless it has found the whole store intact", async () => {
+    const open = () => SqliteStore.open({ dir: directory.path, checkedBytesMax: 0 });
+    const { signal } = new AbortController();
+    writeFileSync(path, intact);
+    {
+      await using store = await open();
+      await Promise.all([store.verify(signal), store.commit([put("objects", "new", "value")], 3)]);
+      await assert.rejects(store.verify(AbortSignal.abort()), { name: "AbortError" });
+      await Promise.all([assert.rejects(store.verify(signal), /closed/), store.close()]);
+    }
+    damage("objects", "leaf", dropCell);
+    {
+      await using store = await open();
+      await assert.rejects(store.verify(signal), StoreCorruptError);
+    }
+    await assert.rejects(open(), StoreCorruptError);
+    rmSync(`${path}.damaged`);
+  });
+
   it("runs in the background, and the store then stays closed until it is intact", async () => {
     damage("objects", "leaf", dropCell);
     const open = () => SqliteStore.open({ dir: directory.path, checkedBytesMax: 0, firstScrubMs: 0 });

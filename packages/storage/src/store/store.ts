@@ -296,6 +296,8 @@ export interface CheckpointStore {
   readonly filePath?: string;
   /** Starts a copy as of the last commit. Rejects while another copy is in progress. Absent if there is no file. */
   copy?(): Promise<StoreFileCopy>;
+  /** Checks the whole store at full speed in another thread, while commits continue. Absent if the store cannot be damaged. */
+  verify?(signal: AbortSignal): Promise<void>;
   /** Starts returning all unused space in the file to the file system. Absent if there is no file. */
   makeRoom?(): void;
   /** Returns the sum of `size` over all completed invocations, in bytes. */
