@@ -2,3 +2,4 @@
 export { readAddress } from "./address.ts";
 export { openMysqlEntries } from "./mysql-entries.ts";
 export { loadDriver, openSession, type Session } from "./session.ts";
+export { tlsWarning } from "./tls-options.ts";

@@ -1,6 +1,8 @@
 /** Tests the restrictions that managed databases commonly have. */
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { cpSync, writeFileSync } from "node:fs";
+import { connect, createServer } from "node:net";
 import { after, before, describe, it } from "node:test";
 
 import { makeCertificate, TemporaryDirectory } from "@holdfast/testkit";
@@ -9,10 +11,11 @@ import { lacksMariadb, MariadbServer } from "@holdfast/testkit/mariadb";
 import { openMysqlEntries } from "./mysql-entries.ts";
 import { schemaOf, tablesOf } from "./tables.ts";
 
-async function append(...where: Parameters<typeof openMysqlEntries>): Promise<void> {
+async function append(...where: Parameters<typeof openMysqlEntries>): Promise<string | undefined> {
   const store = await openMysqlEntries(...where);
   try {
     assert.equal(await store.put((await store.range()).last + 1, Buffer.from("a")), "stored");
+    return store.caution;
   } finally {
     await store.close();
   }
@@ -47,8 +50,26 @@ describe("with a restricted database", { skip: lacksMariadb() }, () => {
     const other = save("other", makeCertificate({ names: ["other"] })).cert;
     await append(`${url}?ssl-mode=VERIFY_CA&ssl-ca=${ca}`);
     await assert.rejects(append(`${url}?ca=${ca}`), /altnames/);
-    for (const mode of ["verify-ca", "unverified"])
-      await assert.rejects(append(`${url}?tls=${mode}&ca=${other}`), /certificate/);
+    await assert.rejects(append(`${url}?tls=verify-ca&ca=${other}`), /certificate/);
+    assert.match(await append(`${url}?tls=unverified&ca=${other}`), /use tls=verify-ca/);
+  });
+
+  it("a proxy that identifies itself as ProxySQL is rejected for a new log, and reported for an existing one", async () => {
+    const [probe, replacement] = ["@@version_comment limit 1", "'(ProxySQL)'      limit 1"];
+    await using proxy = createServer((client) => {
+      const upstream = connect(server.port, "127.0.0.1").on("error", () => client.destroy());
+      upstream.pipe(client);
+      client.on("data", (bytes) =>
+        upstream.write(bytes.toString("latin1").replace(probe, replacement), "latin1"),
+      );
+      for (const event of ["error", "close"]) client.on(event, () => upstream.destroy());
+    });
+    await once(proxy.listen(0, "127.0.0.1"), "listening");
+    const url = await server.createDatabase();
+    const proxied = url.replace(`:${server.port}/`, `:${proxy.address().port}/`);
+    await assert.rejects(append(proxied), { name: "LogSetupError", message: /ProxySQL/ });
+    await append(url);
+    assert.match(await append(proxied), /ProxySQL/);
   });
 
   it("a user can log in with a client certificate", async () => {

@@ -24,12 +24,14 @@ import {
 
 import { readAddress } from "./address.ts";
 import { Connection, LARGE_MS } from "./connection.ts";
-import { DISK_FULL, DUPLICATE_KEY, NULL_VALUE, numberOf, TABLE_FULL } from "./errors.ts";
+import { DISK_FULL, DUPLICATE_KEY, NULL_VALUE, numberOf, SetupError, TABLE_FULL } from "./errors.ts";
 import { IS_WRITABLE, type PrimarySession, type Row } from "./primary-session.ts";
 import { POLICIES } from "./replication.ts";
+import { PROXY_HINT } from "./route.ts";
 import { loadDriver } from "./session.ts";
 import { filesIn } from "./shared-files.ts";
 import { createTables, PART_BYTES, suffixesOf, tablesOf, type Tables } from "./tables.ts";
+import { tlsWarning } from "./tls-options.ts";
 
 const OPTIONS = ["prefix=NAME", ...POLICIES.map((policy) => `replication=${policy}`)];
 /** The name of the value that holds the position of the first entry. */
@@ -61,9 +63,10 @@ export async function openMysqlEntries(
   const store = new MysqlEntries(
     `${servers[0]?.database}.${prefix}`,
     tables,
+    tlsWarning(options),
     (onCaution) => new Connection({ driver, policy, proof, onCaution }, servers),
   );
-  await store.open(prefix, inspect).catch(async (error: unknown) => {
+  await store.open(prefix, suffix === "", inspect).catch(async (error: unknown) => {
     await store.close();
     throw error;
   });
@@ -73,7 +76,7 @@ export async function openMysqlEntries(
 class MysqlEntries implements EntryStore {
   readonly files: SharedFiles;
   readonly location: string;
-  caution: string | undefined;
+  readonly #warnings: Partial<Record<"tls" | "proxy" | "server", string | undefined>>;
   readonly #tables: Tables;
   readonly #writer: Connection;
   readonly #reader: Connection;
@@ -83,9 +86,11 @@ class MysqlEntries implements EntryStore {
   constructor(
     location: string,
     tables: Tables,
+    tls: string | undefined,
     connect: (onCaution: (caution: string | undefined) => void) => Connection,
   ) {
-    const onCaution = (caution: string | undefined): void => void (this.caution = caution);
+    const onCaution = (caution: string | undefined): void => void (this.#warnings.server = caution);
+    this.#warnings = { tls };
     this.location = location;
     this.#tables = tables;
     this.#writer = connect(onCaution);
@@ -94,13 +99,23 @@ class MysqlEntries implements EntryStore {
     this.files = filesIn(this.#reader, tables);
   }
 
+  get caution(): string | undefined {
+    return Object.values(this.#warnings).filter(Boolean).join(". ") || undefined;
+  }
+
   get localAddress(): string {
     return this.#writer.localAddress;
   }
 
-  open(prefix: string, inspect: InspectLogs | undefined): Promise<void> {
+  open(prefix: string, isMainLog: boolean, inspect: InspectLogs | undefined): Promise<void> {
     return this.#writer.run(async (session) => {
       if (inspect !== undefined) inspect(await suffixesOf(session, prefix));
+      const warning = await session.routeWarning();
+      if (warning !== undefined) {
+        if (isMainLog && (await suffixesOf(session, prefix)).length === 0)
+          throw new SetupError(warning, `${PROXY_HINT}.`);
+        this.#warnings.proxy = `${warning}. ${PROXY_HINT}`;
+      }
       await createTables(session, this.#tables);
       // Fail now instead of at the first trim if the user cannot delete. A write that changes nothing also makes a proof.
       await session.write(`DELETE FROM ${this.#tables.entry} WHERE position < 0`, []);

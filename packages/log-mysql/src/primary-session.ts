@@ -87,6 +87,10 @@ export class PrimarySession {
     return this.#session.socket.destroyed;
   }
 
+  async routeWarning(): Promise<string | undefined> {
+    return (await this.#route).warning;
+  }
+
   /** Rejects, without writing anything, if the server is not usable. */
   async begin(): Promise<void> {
     const route = await this.#route;

@@ -3,14 +3,11 @@ import { test } from "node:test";
 
 import { openRoute } from "./route.ts";
 
-test("ProxySQL is rejected by name", async () => {
+test("ProxySQL is reported by name", async () => {
   const proxy = async (sql: string) => [
     [sql === "select @@version_comment limit 1" ? "(ProxySQL)" : "MySQL"],
   ];
-  await assert.rejects(openRoute(proxy, "log"), {
-    name: "LogSetupError",
-    message: /^ProxySQL is not supported/,
-  });
+  assert.match((await openRoute(proxy, "log")).warning, /^ProxySQL is not supported/);
 });
 
 test("a session through Vitess ends when the primary is replaced, restarted or demoted", async () => {

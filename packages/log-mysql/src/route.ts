@@ -5,6 +5,8 @@ import { SHOW_STATUS, STATUS_FILTER, variablesOf, type Variables } from "./repli
 import type { Query } from "./session.ts";
 
 export type Route = {
+  /** Set if the proxy is unsafe. An existing log then runs with this warning, and a new log is rejected. */
+  readonly warning?: string;
   /** Returns the statement to send in place of `sql`. */
   rewrite(sql: string): string;
   /** Reads the replication status. Rejects if the session's statements may not all have reached the same primary. */
@@ -12,22 +14,25 @@ export type Route = {
 };
 
 const SYNTAX_ERROR = 1064;
+const PROXYSQL_WARNING =
+  "ProxySQL is not supported, because it can send the statements of one connection to different servers, which can lose committed writes";
+export const PROXY_HINT = "List the database servers in the URL instead of the proxy";
 
-/** Rejects if the session leads to a proxy that is not supported. */
+/** Rejects if the session leads to a Vitess keyspace that is not supported. */
 export async function openRoute(query: Query, database: string): Promise<Route> {
+  const direct: Route = {
+    rewrite: (sql) => sql,
+    readStatus: async () => variablesOf(await query(SHOW_STATUS)),
+  };
   // ProxySQL responds to exactly this text itself, and forwards any other spelling.
   const [[product] = []] = await query("select @@version_comment limit 1");
-  if (product === "(ProxySQL)")
-    throw new SetupError(
-      "ProxySQL is not supported, because it can send the statements of one connection to different servers",
-      "List the database servers in the URL instead of the proxy.",
-    );
+  if (product === "(ProxySQL)") return { ...direct, warning: PROXYSQL_WARNING };
   // The version that Vitess reports is configurable, so test for a statement that only Vitess has.
   const shards = await query("SHOW VITESS_SHARDS").catch((error: unknown) => {
     if (numberOf(error) !== SYNTAX_ERROR) throw error;
   });
   if (shards !== undefined) return await openVitess(query, database, shards.flat().map(String));
-  return { rewrite: (sql) => sql, readStatus: async () => variablesOf(await query(SHOW_STATUS)) };
+  return direct;
 }
 
 /**

@@ -31,11 +31,11 @@ test("each spelling of a TLS mode selects the same checks on every host", () => 
     authority: [
       `tls=verify-ca&ca=${ca}`,
       `ssl=true&sslMode=VERIFY_CA&ssl_ca=${ca}`,
-      `tls=unverified&ca=${ca}`,
       `sslmode=require&sslrootcert=${ca}`,
     ],
     nothing: [
       "tls=unverified",
+      `tls=unverified&ca=${ca}`,
       "tls=skip-verify",
       "tls=preferred",
       "ssl-mode=REQUIRED",

@@ -58,11 +58,21 @@ export function readTls(options: URLSearchParams, isLoopback: boolean): Tls | un
   // Public authorities issue certificates to everyone, so they prove nothing without the host name.
   if (mode === "verify-ca" && ca === undefined) throw new Error("tls=verify-ca requires ca=FILE");
   return {
-    rejectUnauthorized: mode === "verified" || ca !== undefined,
+    rejectUnauthorized: mode === "verified" || (ca !== undefined && !ignoresCa(options)),
     verifyIdentity: mode === "verified",
     ...(ca && { ca }),
     ...(cert && key && { cert, key }),
   };
+}
+
+/** Other clients verify the authority whenever they have its file. Holdfast's own spelling never does. */
+function ignoresCa(options: URLSearchParams): boolean {
+  return options.get("tls") === "unverified" && valuesOf(options, FILE_OPTIONS.ca).length > 0;
+}
+
+export function tlsWarning(options: URLSearchParams): string | undefined {
+  if (!ignoresCa(options)) return undefined;
+  return "The MySQL URL has tls=unverified, so its ca option is ignored and any certificate is accepted. To verify the certificate authority, use tls=verify-ca";
 }
 
 function readMode(options: URLSearchParams): Exclude<Mode, "on"> | undefined {

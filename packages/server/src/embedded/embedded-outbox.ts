@@ -53,5 +53,6 @@ export async function openOutbox(
     retentionMs,
     limits: { ...defaultCallLimits, acceptsLargeIntegers: largeIntegers === "accept" },
     onProblems,
+    onWarning,
   });
 }

@@ -19,8 +19,9 @@ function inTransaction(sql: string): string {
 
 /** Rejects if the address is invalid. The error explains the problem and does not include the password. */
 export async function mysqlConnection(url: string, timeout: number) {
-  const { loadDriver, openSession, readAddress } = await import("@holdfast/log-mysql");
-  const [server, ...others] = readAddress(url).servers;
+  const { loadDriver, openSession, readAddress, tlsWarning } = await import("@holdfast/log-mysql");
+  const { servers, options } = readAddress(url);
+  const [server, ...others] = servers;
   if (server === undefined || others.length > 0) throw new Error("a MySQL outbox must have exactly one host");
   const driver = await loadDriver();
   let session: Session | undefined;
@@ -30,6 +31,7 @@ export async function mysqlConnection(url: string, timeout: number) {
     session = undefined;
   };
   return {
+    warning: tlsWarning(options),
     async query(sql: string): Promise<unknown[][]> {
       if (isClosed) throw new Error("The connection is closed");
       try {

@@ -9,6 +9,8 @@ import { mysqlConnection } from "./mysql-connection.ts";
 import { invalidOutbox, type OutboxAddress } from "./outbox-address.ts";
 
 export type OutboxConnection = {
+  /** A warning about the address. */
+  readonly warning?: string | undefined;
   /** Runs and commits one statement. Rejects if there is no response within a few seconds. */
   query(text: string): Promise<ReadonlyArray<readonly unknown[]>>;
   close(): Promise<void>;

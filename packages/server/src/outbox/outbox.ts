@@ -23,6 +23,7 @@ export type OutboxSettings = {
   /** How long started rows stay in the history table. With the default of 0, that table is not used. */
   readonly retentionMs?: number;
   readonly limits: RowLimits;
+  readonly onWarning?: (message: string) => void;
   /** Called after every round. */
   readonly onProblems?: (problems: HealthInfo["problems"]) => void;
 };
@@ -79,6 +80,7 @@ export class Outbox {
   /** Rejects with `config-invalid` if the address is invalid. An unreachable database is reported by `problems` instead. */
   static async open(engine: Engine, clock: Clock, settings: OutboxSettings): Promise<Outbox> {
     const connection = await outboxConnection(readOutboxAddress(settings.url, settings.table));
+    if (connection.warning !== undefined) settings.onWarning?.(`outbox.url: ${connection.warning}`);
     return new Outbox(engine, clock, settings, connection);
   }
 

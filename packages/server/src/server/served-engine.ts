@@ -273,7 +273,8 @@ async function outboxOf(
   const acceptsLargeIntegers = values["outbox.largeIntegers"] === "accept";
   const limits = { ...ingressSettings(values), acceptsLargeIntegers };
   const retentionMs = values["outbox.retention"];
-  return await Outbox.open(engine, systemClock, { url, table, intervalMs, retentionMs, limits });
+  const settings = { url, table, intervalMs, retentionMs, limits, onWarning: log.warn };
+  return await Outbox.open(engine, systemClock, settings);
 }
 
 /** Runs a task now and every hour. A failure, for example on a full disk, is ignored until the next run. */
