@@ -19,9 +19,9 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     theme: "partitions",
     breaks: "A partition acknowledges messages that it has applied but that are not durable yet.",
     file: LINKS,
-    find: "this.#channel.send(this.#progress);",
+    find: "this.#channel.send({ ...this.#progress, flushed });",
     replace:
-      "const link = this.#deps.tables.partitions.link(this.#from);\nthis.#channel.send({ received: link.received, sentAt: link.receivedSentAt });",
+      "const link = this.#deps.tables.partitions.link(this.#from);\nthis.#channel.send({ received: link.received, sentAt: link.receivedSentAt, flushed });",
   },
   {
     name: "messages-removed-before-acknowledged",
