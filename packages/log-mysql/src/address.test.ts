@@ -44,3 +44,22 @@ test("an invalid address is rejected before any connection, without its password
       address,
     );
 });
+
+test("the connection options of other clients are accepted, and never disable TLS", () => {
+  for (const rest of [
+    "localhost/log?useSSL=true&requireSSL=true",
+    "localhost/log?requireSSL=true",
+    "db.invalid/log?requireSSL=false",
+    "db.invalid/log?reconnect=true&connect_timeout=10",
+  ])
+    assert.equal(readAddress(`mysql://me@${rest}`).servers[0].ssl?.verifyIdentity, true, rest);
+  assert.throws(() => readAddress("mysql://me@db.invalid/log?useSSL=false&requireSSL=true"), /contradict/);
+});
+
+test("the error for an unknown option has its name, but not its value", () => {
+  assert.throws(() => readAddress("mysql://me@db.invalid/log?pass=hunter2"), {
+    name: "LogSetupError",
+    message: /^the option "pass" is unknown(?!.*hunter2)/,
+    hint: /remove it/,
+  });
+});

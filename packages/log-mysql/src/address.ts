@@ -3,6 +3,7 @@
  * address, because any part of it may belong to the password.
  */
 
+import { SetupError } from "./errors.ts";
 import { isTlsOption, normalized, readTls, TLS_USAGE, type Tls } from "./tls-options.ts";
 
 /** One database server, with the options of the driver. */
@@ -20,7 +21,7 @@ export type Address = { readonly servers: readonly Server[]; readonly options: U
 
 const PARTS = /^([a-z]+:\/\/(?:[^/?#]*@)?)([^/?#]*)(.*)$/is;
 const PORT = 3_306;
-/** Options with which other clients convert values and size their pools. They do not apply to Holdfast's statements. */
+/** Options with which other clients convert values and manage connections. Holdfast has its own timeouts and retries. */
 const IGNORED: ReadonlySet<string> = new Set([
   "parsetime",
   "loc",
@@ -31,6 +32,9 @@ const IGNORED: ReadonlySet<string> = new Set([
   "interpolateparams",
   "connectionlimit",
   "pooltimeout",
+  "connecttimeout",
+  "reconnect",
+  "autoreconnect",
 ]);
 const LOOPBACK = /^(localhost|::1|127(\.\d{1,3}){3})$/;
 
@@ -50,12 +54,15 @@ export function readAddress(text: string, others: readonly string[] = []): Addre
   });
   const options = urls[0]?.searchParams ?? new URLSearchParams();
   const names = new Set(others.map((option) => option.split("=")[0]));
-  if (
-    ![...options.keys()].every(
-      (name) => names.has(name) || isTlsOption(name) || IGNORED.has(normalized(name)),
-    )
-  )
-    throw new Error(`the supported options are ${[...others, TLS_USAGE].join(", ")}`);
+  const unknown = [...options.keys()].find(
+    (name) => !names.has(name) && !isTlsOption(name) && !IGNORED.has(normalized(name)),
+  );
+  // The name is not part of the password, because no "@" follows it.
+  if (unknown !== undefined)
+    throw new SetupError(
+      `the option ${JSON.stringify(unknown)} is unknown; the supported options are ${[...others, TLS_USAGE].join(", ")}`,
+      "Correct the option, or remove it from the address.",
+    );
   return { servers: urls.map(serverOf), options };
 }
 

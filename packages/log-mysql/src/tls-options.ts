@@ -19,6 +19,8 @@ type Mode = "on" | "verified" | "verify-ca" | "unverified" | "off";
 
 /** Names and values are in the form that `normalized` returns. */
 const MODE_OPTIONS = ["tls", "ssl", "sslmode", "sslaccept", "usessl"];
+/** A false value does not disable TLS. */
+const REQUIRE_OPTION = "requiressl";
 const MODES: ReadonlyArray<readonly [Mode, readonly string[]]> = [
   ["on", ["true", "1", "{}", '{"rejectunauthorized":true}']],
   ["verified", ["verified", "verifyidentity", "verifyfull", "strict"]],
@@ -33,7 +35,11 @@ const FILE_OPTIONS = {
   cert: ["cert", "sslcert"],
   key: ["key", "sslkey"],
 };
-const OPTIONS: ReadonlySet<string> = new Set([...MODE_OPTIONS, ...Object.values(FILE_OPTIONS).flat()]);
+const OPTIONS: ReadonlySet<string> = new Set([
+  ...MODE_OPTIONS,
+  REQUIRE_OPTION,
+  ...Object.values(FILE_OPTIONS).flat(),
+]);
 
 export const TLS_USAGE =
   "tls=verified, tls=verify-ca, tls=unverified, tls=off, ca=FILE, cert=FILE and key=FILE";
@@ -76,7 +82,8 @@ export function tlsWarning(options: URLSearchParams): string | undefined {
 }
 
 function readMode(options: URLSearchParams): Exclude<Mode, "on"> | undefined {
-  const modes = valuesOf(options, MODE_OPTIONS).map(modeOf);
+  const required = valuesOf(options, [REQUIRE_OPTION]).filter((value) => modeOf(value) !== "off");
+  const modes = [...valuesOf(options, MODE_OPTIONS), ...required].map(modeOf);
   if (modes.length === 0) return undefined;
   const [mode = "verified", ...others] = new Set(modes.filter((each) => each !== "on"));
   if (others.length > 0 || (mode === "off" && modes.includes("on")))
