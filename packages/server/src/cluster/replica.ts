@@ -37,6 +37,8 @@ export type ReplicaOptions<Store extends CheckpointStore> = {
   readonly log: SharedLog;
   readonly storage: CheckpointStorage;
   readonly onNotice: (message: string) => void;
+  /** Replaces the advice for a server if no checkpoint covers the start of the log. */
+  readonly noCheckpointHint?: string;
 };
 
 export function requireNoOwnLog(directory: string): void {
@@ -121,7 +123,7 @@ async function loadNewest<Store extends CheckpointStore>(options: ReplicaOptions
   }
   if (unavailable !== undefined) throw unavailable;
   const message = `The shared log starts at position ${log.head()}, and no checkpoint covers the earlier positions`;
-  throw new HoldfastError("config-invalid", {}, { message, hint: HINT_LOST });
+  throw new HoldfastError("config-invalid", {}, { message, hint: options.noCheckpointHint ?? HINT_LOST });
 }
 
 const HINT_LOST =

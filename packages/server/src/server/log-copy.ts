@@ -38,6 +38,9 @@ const COPY_ID = "copy id";
 const RATE_MAX = 1024 ** 4;
 /** The maximum number of attempts to take over the log. An attempt fails if the leader has just written to it. */
 const TRIES = 100;
+const NO_CHECKPOINT_HINT =
+  "This command does not read the object store in cluster.checkpoints. " +
+  "Stop one server of the cluster, and repeat the command with that server's data directory as the destination.";
 
 /** With several partitions, `position` and `bytes` are sums. */
 export type Copied = { readonly position: number; readonly bytes: number; readonly partitions?: number };
@@ -152,7 +155,13 @@ export async function copyLogToDirectory({
   const place = replicaDirectory(directory, onNotice);
   // Until the copy is complete, a server must not start on this directory.
   if (!isMarkedMoved(directory)) noteMoved(directory, shownAddress(url));
-  const store = await openReplica({ place, log, storage: { backend: entries.files }, onNotice });
+  const store = await openReplica({
+    place,
+    log,
+    storage: { backend: entries.files },
+    onNotice,
+    noCheckpointHint: NO_CHECKPOINT_HINT,
+  });
   opened.defer(() => store.close());
   const engine = await recover(log, store, placement, opened);
   requireUnmoved();

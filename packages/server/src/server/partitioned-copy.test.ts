@@ -133,7 +133,10 @@ it("moves no log unless all can be loaded, and uses the replicas of a stopped se
   }
   // With `cluster.checkpoints`, the backend has no checkpoints.
   logs[1].files.clear();
-  await assert.rejects(copyToDirectory(options(folder.file("empty"))), { code: "config-invalid" });
+  await assert.rejects(copyToDirectory(options(folder.file("empty"))), {
+    code: "config-invalid",
+    hint: /Stop one server/,
+  });
   assert.deepEqual(
     (await openLogs()).map(({ end }) => end.kind),
     ["begin", "begin"],
