@@ -71,9 +71,13 @@ export class ClusterPartition implements Disposable {
     parts.shared.tell({ kind: "address", node: parts.node });
   }
 
-  /** False if this process must not get the partition in a planned move. */
+  /**
+   * False if this process must not get the partition in a planned move. A leader of an older edition could not follow this
+   * process, and the move would make a downgrade impossible. A takeover does not depend on this value.
+   */
   get isCandidate(): boolean {
-    return !this.#isResting && this.#parts.member.isStandingBy;
+    const { member } = this.#parts;
+    return !this.#isResting && member.isStandingBy && member.log?.followsOlderEdition !== true;
   }
 
   get #isResting(): boolean {

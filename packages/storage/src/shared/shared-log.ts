@@ -87,6 +87,7 @@ export class SharedLog implements PartitionLog {
   readonly #wait: (ms: number) => Promise<void>;
   #first: number;
   #end: LogEnd;
+  #followsOlderEdition = false;
   /** The marks of the entries that a checkpoint may still need. */
   readonly #marks = new Map<number, Mark>();
   #epoch = 0;
@@ -152,6 +153,11 @@ export class SharedLog implements PartitionLog {
   /** The newest entry that this process has seen. */
   get end(): LogEnd {
     return this.#end;
+  }
+
+  /** True if the last entry that `next` returned is from a program that cannot read this program's entries. */
+  get followsOlderEdition(): boolean {
+    return this.#followsOlderEdition;
   }
 
   tail(): number {
@@ -292,6 +298,7 @@ export class SharedLog implements PartitionLog {
     for (const entry of entries) {
       this.#marks.set(entry.position, entry.mark);
       this.#end = endOf(entry);
+      this.#followsOlderEdition = entry.edition < this.#options.edition;
     }
     this.#last = this.#end;
     return entries.map(batchOf);
