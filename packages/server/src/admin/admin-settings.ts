@@ -30,6 +30,8 @@ import type { Problem } from "./problems.ts";
 
 /** Operator access to a cluster of servers that share a log. */
 export interface ClusterAccess {
+  /** Distinguishes the shared log from a copy under another name. See `fencingIdOf`. */
+  readonly fencingId: string;
   info(): ClusterInfo;
   /** Set if there are several partitions. */
   readonly partition?: { partitions(): Promise<readonly ClusterPartitionInfo[]> } | undefined;

@@ -127,3 +127,24 @@ test("a backup name encodes its time", () => {
   for (const name of ["holdfast-20300101T000000Z.tar.partial", "holdfast-20309901T000000Z.tar", "x.tar"])
     assert.equal(timeOfBackup(name), undefined);
 });
+
+test("a shared log counts and removes only its own backups", async (t) => {
+  const path = temporaryDirectory(t);
+  const owner = "a".repeat(16);
+  const others = [backupName(START - 2 * HOUR), backupName(START - HOUR / 2, "b".repeat(16))];
+  for (const name of [...others, backupName(START - HOUR, owner)]) writeFileSync(join(path, name), "");
+  const clock = new VirtualClock(START);
+  const place = new BackupDirectory(path);
+  const backups = new ScheduledBackups({
+    clock,
+    place,
+    address: path,
+    intervalMs: HOUR,
+    keep: 1,
+    owner,
+    make,
+  });
+  t.after(() => backups.close());
+  await settled(clock);
+  assert.deepEqual(await place.list(), [...others, backupName(START, owner)]);
+});

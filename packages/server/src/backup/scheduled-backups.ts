@@ -7,7 +7,7 @@ import { formatDuration } from "@holdfast/protocol";
 import type { PackedBackup } from "@holdfast/storage/backup";
 
 import type { Clock } from "../base/clock.ts";
-import { backupName, timeOfBackup, type BackupPlace } from "./backup-place.ts";
+import { backupName, ownerOfBackup, timeOfBackup, type BackupPlace } from "./backup-place.ts";
 
 /** The delay before a failed backup is retried, in ms. If the backup interval is shorter, the interval is used instead. */
 const RETRY_MS = 5 * 60_000;
@@ -20,6 +20,8 @@ export type ScheduledBackupsOptions = {
   readonly intervalMs: number;
   /** The number of backups to keep. */
   readonly keep: number;
+  /** The fencing ID of the shared log, if there is one. Backups of other owners are neither counted nor removed. */
+  readonly owner?: string | undefined;
   readonly make: () => Promise<PackedBackup>;
 };
 
@@ -73,8 +75,8 @@ export class ScheduledBackups {
 
   /** Creates a backup if one is due. Returns the time until the next backup is due, in ms. */
   async #makeIfDue(): Promise<number> {
-    const { clock, place, intervalMs, keep, make } = this.#options;
-    const names = await place.list();
+    const { clock, place, intervalMs, keep, owner, make } = this.#options;
+    const names = (await place.list()).filter((name) => ownerOfBackup(name) === owner);
     const now = clock.now();
     const past = names.filter((name) => (timeOfBackup(name) ?? Infinity) <= now);
     const last = past.at(-1);
@@ -82,7 +84,7 @@ export class ScheduledBackups {
     const dueAt = (this.#state.lastAt ?? -Infinity) + intervalMs;
     if (now < dueAt) return dueAt - now;
     if (this.#isClosed) return intervalMs;
-    const name = backupName(now);
+    const name = backupName(now, owner);
     {
       await using backup = await make();
       this.#making = backup;

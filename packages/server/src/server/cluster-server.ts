@@ -140,6 +140,7 @@ type Agreed = { readonly logId: string; readonly agreed: ReadonlyMap<string, Uin
 class ClusterServer implements ClusterAccess {
   readonly #parts: Parts & Agreed;
   readonly #node: Node;
+  readonly fencingId: string;
   readonly #storage: CheckpointStorage;
   /** Aborts requests to the checkpoint store, which would otherwise be retried for minutes. */
   readonly #closing = new AbortController();
@@ -236,6 +237,7 @@ class ClusterServer implements ClusterAccess {
   private constructor(parts: Parts & Agreed, node: Node, client: PeerClient) {
     this.#parts = parts;
     this.#node = node;
+    this.fencingId = fencingIdOf(parts.logId, parts.entries);
     const { prepared, entries, options } = parts;
     const { values } = prepared.config;
     const { log } = prepared;
@@ -468,7 +470,7 @@ class ClusterServer implements ClusterAccess {
         log,
         store,
         completions: this.#completions,
-        sharedLogId: fencingIdOf(this.#parts.logId, this.#parts.entries),
+        sharedLogId: this.fencingId,
         directory: directory.path,
         spans: this.#spans,
         serverLog,

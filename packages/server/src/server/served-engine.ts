@@ -147,7 +147,9 @@ export async function serveOperators(
   const { values } = config;
   const { budget } = listeners;
   const queries = opened.adopt(queryHost(values), (part) => part.close());
-  const backups = opened.adopt(new ServerBackups(engine, config, systemClock), (part) => part.close());
+  const backups = opened.adopt(new ServerBackups(engine, config, systemClock, cluster?.fencingId), (part) =>
+    part.close(),
+  );
   const consoleUrl = values["incidents.consoleUrl"].trim() || listeners.admin.server.url;
   const receivers = engine.tables.partitions.isCoordinator
     ? readReceivers(values["incidents.webhook"], values["incidents.receivers"])

@@ -24,7 +24,7 @@ export class ServerBackups {
   #isMaking = false;
 
   /** Throws `config-invalid` if the destination for scheduled backups is invalid. */
-  constructor(engine: BackedUpPartition, { values, sources }: LoadedConfig, clock: Clock) {
+  constructor(engine: BackedUpPartition, { values, sources }: LoadedConfig, clock: Clock, owner?: string) {
     this.#engine = engine;
     this.#values = values;
     const { partitions } = engine;
@@ -44,6 +44,7 @@ export class ServerBackups {
       address,
       intervalMs: values["backup.interval"],
       keep: values["backup.keep"],
+      owner,
       make: () => this.make(),
     });
   }
