@@ -17,17 +17,17 @@ import { SharedStorage } from "./shared-storage.ts";
 import { restoreDatabase, runCopy, type Installation } from "./snapshot-faults.ts";
 
 const PROGRAM = fileURLToPath(new URL("./handler-program.ts", import.meta.url));
-/** The faults repeat in this order. The first nine include every kind, and the others are the kinds that restart no server. */
+/** The faults repeat in this order. The first nine include every kind, and the others restart no server. */
 const FAULTS = [
   "a leader was killed",
-  "a copy of the database was running",
-  "the database was restored",
-  "a server lost its disk",
   "a leader was frozen",
   "a server was killed",
   "a follower was killed",
   "a server was frozen",
   "a follower was frozen",
+  "a copy of the database was running",
+  "the database was restored",
+  "a server lost its disk",
   "a leader was frozen",
   "a leader was killed",
   "a follower was frozen",
@@ -35,6 +35,10 @@ const FAULTS = [
   "a leader was frozen",
   "a follower was killed",
 ] as const;
+/** The rounds before the first one that needs checkpoints. Frequent checkpoints overload two cores that other tests also use. */
+const PROCESS_ROUNDS = FAULTS.indexOf("a copy of the database was running");
+/** Small enough that every partition writes a checkpoint in most rounds. */
+const CHECKPOINT_ENTRIES = 100;
 const SETTLE_EVERY = 10;
 const FREEZE_MS_MAX = 1_500;
 const ASK_MS_MAX = 5_000;
@@ -43,7 +47,7 @@ type Partition = { readonly servers: ReadonlyArray<{ readonly name: string; read
 
 export async function runRounds(scope: Scope, databases: Databases): Promise<Finding> {
   const { directory, random, say } = scope;
-  const rounds = scope.rounds ?? byLength(scope, { short: new Set(FAULTS).size, long: 30 });
+  const rounds = scope.rounds ?? byLength(scope, { short: PROCESS_ROUNDS, long: 60 });
   // A short run shares the machine with other tests, where the minimum would cause constant takeovers.
   const takeOverMs = byLength(scope, { short: 4_000, long: 1_000 });
   await using stack = new AsyncDisposableStack();
@@ -57,7 +61,7 @@ export async function runRounds(scope: Scope, databases: Databases): Promise<Fin
         name,
         trial,
         data: directory.file(name),
-        storage: storage.optionsFor(database),
+        storage: storage.optionsFor(database, rounds > PROCESS_ROUNDS ? CHECKPOINT_ENTRIES : undefined),
         takeOverMs,
       }),
     );
@@ -70,6 +74,7 @@ export async function runRounds(scope: Scope, databases: Databases): Promise<Fin
     await cluster.start();
     const begun = performance.now();
     while (round < rounds && verifier.violations.length === 0) {
+      if (round === PROCESS_ROUNDS) await storage.untilTrimmed();
       const fault = FAULTS[round++ % FAULTS.length] ?? FAULTS[0];
       say(`Round ${round}: ${fault}`);
       await cluster.round(fault);
@@ -131,7 +136,6 @@ class Cluster {
     await until(register, "a server to register the handlers", POLL);
     for (const member of this.#members) member.beginLoad();
     await this.#allRespond();
-    await this.#installation.storage.untilTrimmed();
   }
 
   /** The next round does not wait for the leaders to be rebalanced, so faults also hit handovers. */

@@ -12,8 +12,6 @@ import type { DatabaseName, Databases } from "./databases.ts";
 import { PARTITIONS, POLL, type StorageOptions } from "./partitioned-member.ts";
 
 const BUCKET = "checkpoints";
-/** Small enough that every partition writes a checkpoint in most rounds. */
-const CHECKPOINT_ENTRIES = 100;
 const ALL_PARTITIONS = Array.from({ length: PARTITIONS }, (_, partition) => partition);
 
 export class SharedStorage {
@@ -49,12 +47,12 @@ export class SharedStorage {
   }
 
   /** Each database has its own prefix in the bucket. */
-  optionsFor(name: DatabaseName): StorageOptions {
+  optionsFor(name: DatabaseName, checkpointEntries: number | undefined): StorageOptions {
     return {
       settings: {
         "log.url": this.databases.url(name),
         "cluster.checkpoints": `s3://${BUCKET}/${name}`,
-        "cluster.checkpointEntries": CHECKPOINT_ENTRIES,
+        ...(checkpointEntries !== undefined && { "cluster.checkpointEntries": checkpointEntries }),
         "backup.endpoint": `http://${this.#address}`,
       },
       environment: {
