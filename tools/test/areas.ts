@@ -37,7 +37,7 @@ export const AREAS: readonly Area[] = [
   { name: "storage", minutes: 2, paths: ["packages/storage/"], dependsOn: [] },
   {
     name: "shared-log",
-    minutes: 11,
+    minutes: 15,
     paths: [
       "packages/log-postgres/",
       "packages/log-mysql/",
