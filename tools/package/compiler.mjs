@@ -4,7 +4,7 @@
 import { createRequire } from "node:module";
 import { join } from "node:path";
 
-/** The compiler's file name in dist/node and in the executable's assets. packages/cli/src/loader/typescript.ts loads it. */
+/** The compiler's file name in the executable's assets, and with .gz in dist/node. packages/cli/src/loader/typescript.ts loads it. */
 export const COMPILER_FILE = "typescript.cjs";
 
 /**

@@ -9,6 +9,7 @@
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
+import { gzipSync } from "node:zlib";
 
 import { fingerprint, INPUTS_FILE } from "../../packages/cli/bin/current-build.mjs";
 import { defineBuildId } from "./build-id.mjs";
@@ -145,7 +146,7 @@ async function compile(build) {
   // For servers that run from the sources.
   files.set(CONSOLE.file, Buffer.from(page));
   files.set(DASHBOARD.file, Buffer.from(await bundlePage(build, root, DASHBOARD)));
-  files.set(`node/${COMPILER_FILE}`, Buffer.from(await minifiedCompiler(build, root)));
+  files.set(`node/${COMPILER_FILE}.gz`, gzipSync(await minifiedCompiler(build, root)));
   /** @type {Array<["node" | "neutral", string, Readonly<Record<string, string>>]>} */
   const builds = [
     ["node", "node", { ...LIBRARY, ...PROGRAMS }],

@@ -1,8 +1,10 @@
 /** Loads the TypeScript compiler on first use. The package and the executable each contain a minified copy (tools/package/compiler.mjs). */
+import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname } from "node:path";
 import { getAsset, isSea } from "node:sea";
 import { compileFunction } from "node:vm";
+import { gunzipSync } from "node:zlib";
 
 import type TypeScript from "typescript";
 
@@ -12,21 +14,29 @@ import type TypeScript from "typescript";
  */
 export const COMPILER_IMPORTER: string = import.meta.url;
 
+const FILE = "typescript.cjs";
+
 let loaded: typeof TypeScript | undefined;
 
 /** Returns the compiler. Loading is synchronous because Node's module hooks call this function. */
 export function typescript(): typeof TypeScript {
-  loaded ??= (isSea() ? fromExecutable() : createRequire(import.meta.url)("#compiler")) as typeof TypeScript;
+  loaded ??= load() as typeof TypeScript;
   return loaded;
 }
 
-function fromExecutable(): unknown {
-  const filename = "typescript.cjs";
+function load(): unknown {
+  if (isSea()) return evaluate(getAsset(FILE, "utf8"), process.execPath);
+  const require = createRequire(import.meta.url);
+  // The package has a compressed copy, and a checkout has the dependency.
+  const path = require.resolve("#compiler");
+  return path.endsWith(".gz") ? evaluate(gunzipSync(readFileSync(path)).toString(), path) : require(path);
+}
+
+/** Runs CommonJS code as if it were the file at `path`. */
+function evaluate(code: string, path: string): unknown {
   const module = { exports: {} };
   const parameters = ["module", "exports", "require", "__filename", "__dirname"];
-  const run = compileFunction(getAsset(filename, "utf8"), parameters, { filename }) as (
-    ...values: unknown[]
-  ) => void;
-  run(module, module.exports, createRequire(process.execPath), process.execPath, dirname(process.execPath));
+  const run = compileFunction(code, parameters, { filename: FILE }) as (...values: unknown[]) => void;
+  run(module, module.exports, createRequire(path), path, dirname(path));
   return module.exports;
 }
