@@ -194,6 +194,7 @@ describe("docs/operations", { skip: !canRun && "needs root, mmdebstrap and syste
   it("installs a service that systemd rates as well hardened", async () => {
     await machine.run(START_HANDLERS);
     assert.match(await install(), /retention\.journal +7d +environment/);
+    await machine.run(page.single("holdfast incidents"));
     await machine.run("systemd-analyze verify holdfast.service");
     const exposure = await machine.run("systemd-analyze security --no-pager holdfast.service | tail -n 1");
     assert.ok(Number(/: ([\d.]+)/.exec(exposure)?.[1]) < 2, exposure);
@@ -219,6 +220,7 @@ describe("docs/operations", { skip: !canRun && "needs root, mmdebstrap and syste
   it("creates a backup that can be restored", async () => {
     const [byHand = "", daily = ""] = page.take("Back up the systemd service");
     assert.match(await machine.run(byHand), /\.tar: .*acknowledged/);
+    await machine.run(page.single("doctor FILE", "FILE", "/var/lib/holdfast-backups/*.tar"));
     // Delete the existing backup, or the next one would not be due for a day.
     await machine.run(`rm /var/lib/holdfast-backups/*; ${daily}`);
     await until(async () => (await machine.run("ls /var/lib/holdfast-backups")).endsWith(".tar\n"));
@@ -277,6 +279,7 @@ describe("docs/operations", { skip: !canRun && "needs root, mmdebstrap and syste
     await until(async () => (await machine.try(register)).code === 0);
     const list = page.single("deployments list");
     const old = /^(\S+) +draining .*:9080/m.exec(await machine.run(list))?.[1];
+    await machine.run(`${page.single("move --unchecked")} orders/remind --dry-run`);
     await machine.run(page.single("resume --deployment OLD", "OLD", old));
     assert.match(await machine.run(list), /drained .*:9080/);
     await machine.run(`systemctl stop orders; ${page.single("remove OLD", "OLD", old)}`);
