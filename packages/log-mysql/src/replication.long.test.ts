@@ -21,8 +21,8 @@ for (const flavor of ["MySQL", "MariaDB"] as const)
         t.after(() => store.close());
         return store;
       };
-      const logOn = async (writer: string, url?: string) => {
-        const log = await SharedLog.open({ store: await open(url), writer, edition: 1 });
+      const logOn = async (writer: string, options = {}) => {
+        const log = await SharedLog.open({ store: await open(), writer, edition: 1, ...options });
         t.after(() => void log.close());
         return log;
       };
@@ -40,7 +40,8 @@ for (const flavor of ["MySQL", "MariaDB"] as const)
 
     it("nothing is reported after a fallback to asynchronous replication, and all servers continue after a failover", async (t) => {
       const { pair, open, logOn, lastOn } = await start(t, NEVER_MS);
-      const leader = await logOn("leader");
+      // This leader sends no heartbeats. With a running clock, it would verify the log instead of writing to it.
+      const leader = await logOn("leader", { now: () => 0 });
       await leader.lead();
       const follower = await logOn("follower");
       const stores = [];
