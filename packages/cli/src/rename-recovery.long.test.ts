@@ -78,9 +78,16 @@ for (const partitions of [1, 2]) {
 }
 
 test("an open batch of the new name runs on the earlier code that declares the reverse rename", async (t) => {
+  let booked;
+  for (let withinMs = 3_000; booked === undefined; withinMs *= 2) booked = await reverseRename(t, withinMs);
+  assert.deepEqual(booked, ["restored"]);
+});
+
+/** Returns the releases that ran the batch, or undefined if the batch became due before the last registration. */
+async function reverseRename(t, withinMs: number) {
   const booked: string[] = [];
   const release = (label: string, name: string, options = {}) => {
-    const book = handler({ on: used, batch: { size: 100, within: "3s" } }, (ctx) =>
+    const book = handler({ on: used, batch: { size: 100, within: `${withinMs}ms` } }, (ctx) =>
       ctx.run("book", () => void booked.push(label)),
     );
     return [service(name, options, { book })];
@@ -89,12 +96,14 @@ test("an open batch of the new name runs on the earlier code that declares the r
   await op.deploy(release("renamed", "notify", { renamedFrom: "mail" }));
   const { url } = await op.serve(release("restored", "mail", { renamedFrom: "notify" }));
   const request = { method: "POST", headers: { "content-type": "application/json" }, body: "1" };
+  const dueAt = Date.now() + withinMs;
   await fetch(`${op.harness.server.ingressUrl}/restate/events/used`, request);
   await op.client.admin.services.rollBack("mail", { because: "bug" });
   await op.client.admin.deployments.register({ url });
+  if (Date.now() >= dueAt) return undefined;
   await until(() => booked.length > 0);
-  assert.deepEqual(booked, ["restored"]);
-});
+  return booked;
+}
 
 test("check, the registration and the rollback name the rules that a rename leaves behind", async (t) => {
   const handlers = { send: handler({ on: paid }, idle), book: idle };
