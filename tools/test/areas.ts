@@ -37,7 +37,7 @@ export const AREAS: readonly Area[] = [
   { name: "storage", minutes: 2, paths: ["packages/storage/"], dependsOn: [] },
   {
     name: "shared-log",
-    minutes: 15,
+    minutes: 10,
     paths: [
       "packages/log-postgres/",
       "packages/log-mysql/",
@@ -45,10 +45,14 @@ export const AREAS: readonly Area[] = [
       "packages/storage/src/shared/",
       `${SERVER}cluster/`,
       "packages/cli/src/cluster.",
-      "fault-tests/src/cluster.",
-      "fault-tests/src/partitions",
     ],
     dependsOn: ["packages/storage/src/log/"],
+  },
+  {
+    name: "cluster-faults",
+    minutes: 10,
+    paths: ["fault-tests/src/cluster.", "fault-tests/src/partitions"],
+    dependsOn: ["packages/log-", "packages/storage/src/shared/", `${SERVER}cluster/`],
   },
   {
     name: "log-repair",
