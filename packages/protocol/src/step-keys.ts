@@ -1,6 +1,6 @@
 /**
  * The idempotency keys of an invocation's steps. The SDK passes them to the steps, and the server computes the same keys
- * when it plans a restart. docs/concepts/idempotency.md describes the rules.
+ * when it plans a restart. docs/reference/restarts.md describes the rules.
  */
 
 /** The `lastCompletionId` value that makes a base apply to all steps. */

@@ -1,5 +1,5 @@
 /**
- * Models what a restart inherits (docs/concepts/idempotency.md). Rules:
+ * Models what a restart inherits (docs/reference/restarts.md). Rules:
  *
  * - An invocation with an idempotency key has a seed that is derived from its request.
  * - A call that the earlier invocation made is not made again.
