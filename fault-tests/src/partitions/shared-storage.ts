@@ -4,9 +4,9 @@ import { randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 
-import { openEntries } from "@holdfast/server/internals";
 import { Child, freePort, until } from "@holdfast/testkit";
 
+import { openEntries } from "../../../packages/server/src/server/testing/shared-logs.ts";
 import { versitygwProgram } from "../tools.ts";
 import type { DatabaseName, Databases } from "./databases.ts";
 import { PARTITIONS, POLL, type StorageOptions } from "./partitioned-member.ts";

@@ -78,6 +78,5 @@ export type { CheckpointThresholds } from "./partition/checkpointer.ts";
 export { Completions } from "./partition/completions.ts";
 export { IdSecret } from "./partition/id-secret.ts";
 export { changeRules, requireRule } from "./engine/limit-rule-changes.ts";
-export { openEntries } from "./server/shared-log-system.ts";
 export { evenLayout, partitionOfId, partitionOfPlace } from "@holdfast/engine";
 export type { MessageBatch, Progress } from "./partition/partition-links.ts";
