@@ -1,4 +1,4 @@
-/** Follows the guides in docs/frameworks exactly, using the packed package in a directory outside the repository. */
+/** Follows the guide in docs/guides/frameworks exactly, using the packed package in a directory outside the repository. */
 import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -8,7 +8,13 @@ import { Child, type ChildOptions, freePort, runProgram, TemporaryDirectory, unt
 
 import { ROOT } from "../source-files.ts";
 
-const PAGES = join(ROOT, "docs/guides/frameworks");
+/** The sections of the guide, by the first word of their heading in lower case. */
+const SECTIONS = new Map(
+  readFileSync(join(ROOT, "docs/guides/frameworks/README.md"), "utf8")
+    .split(/^## /m)
+    .map((text) => [text.split(/\W/, 1).join("").toLowerCase(), text]),
+);
+const FRAMEWORKS = ["bun", "cloudflare", "deno", "express", "fastify", "hono", "next"];
 /** The packages that the guides need. The versions are pinned so that a new release cannot change the results. */
 const PACKAGES = [
   "@hono/node-server@2.1.13",
@@ -111,17 +117,17 @@ describe("the framework guides", () => {
   });
 
   /** Writes the files of a guide, runs its commands and returns the running app. */
-  const follow = async (page: string, folder: string, port: number): Promise<Child> => {
+  const follow = async (section: string, folder: string, port: number): Promise<Child> => {
     const at = { directory: folder, environment: { PORT: String(port) } };
-    for (const [path, text] of [...filesIn("README.md"), ...filesIn(page)])
+    for (const [path, text] of [...filesIn("define"), ...filesIn(section)])
       write(join(folder, path), text, port);
     const handlers = join(folder, "holdfast.ts");
     const served = readFileSync(handlers, "utf8")
       .replace("publickeyv1_…", key)
       .replace("[signup]", "[signup, probe]");
     writeFileSync(handlers, PROBE + served);
-    let commands = commandsIn(page);
-    if (page === "cloudflare.md") {
+    let commands = commandsIn(section);
+    if (section === "cloudflare") {
       write(join(folder, "config.capnp"), WORKERD, port);
       commands = [BUNDLE, "workerd serve config.capnp"];
     }
@@ -130,10 +136,10 @@ describe("the framework guides", () => {
   };
 
   // The NestJS guide needs a generated project, so packages/cli/src/init/real-projects.long.test.ts follows it.
-  for (const page of readdirSync(PAGES).filter((name) => name !== "README.md" && name !== "nest.md")) {
-    it(`${page}: the app runs a workflow, and a cancellation stops a step`, async () => {
+  for (const section of FRAMEWORKS) {
+    it(`${section}: the app runs a workflow, and a cancellation stops a step`, async () => {
       const port = await freePort();
-      await using app = await follow(page, directory.make(page.replace(".md", "")), port);
+      await using app = await follow(section, directory.make(section), port);
       const url = `http://localhost:${port}/api/holdfast`;
       await until(
         async () => app.exit !== undefined || (await fetch(`${url}/health`).catch(() => undefined))?.ok,
@@ -142,7 +148,7 @@ describe("the framework guides", () => {
       await holdfast(`deployments register ${url}`);
 
       const { ingressUrl } = urls;
-      const called = await post(`${ingressUrl}/signup/${page}/run`, '"ada@example.com"');
+      const called = await post(`${ingressUrl}/signup/${section}/run`, '"ada@example.com"');
       assert.match(String(called), /^[0-9a-f-]{36}$/);
       await app.says(/Welcome, ada@example\.com!/);
 
@@ -174,13 +180,15 @@ function write(path: string, text: string, port: number): void {
 }
 
 /** Returns the code blocks whose first line is a comment with a file name. */
-function filesIn(page: string): ReadonlyArray<readonly [path: string, text: string]> {
-  const blocks = readFileSync(join(PAGES, page), "utf8").matchAll(/^```\w+\n\/\/ (\S+)\n([\s\S]*?)^```/gm);
+function filesIn(section: string): ReadonlyArray<readonly [path: string, text: string]> {
+  const blocks = (SECTIONS.get(section) ?? assert.fail(section)).matchAll(
+    /^```\w+\n\/\/ (\S+)\n([\s\S]*?)^```/gm,
+  );
   return Array.from(blocks, ([, path = "", text = ""]) => [path, text]);
 }
 
 /** Returns the shell commands in a guide. The last one starts the app. */
-function commandsIn(page: string): readonly string[] {
-  const blocks = readFileSync(join(PAGES, page), "utf8").matchAll(/^```sh\n([\s\S]*?)^```/gm);
+function commandsIn(section: string): readonly string[] {
+  const blocks = (SECTIONS.get(section) ?? assert.fail(section)).matchAll(/^```sh\n([\s\S]*?)^```/gm);
   return Array.from(blocks, ([, text = ""]) => text.trim().split("\n")).flat();
 }

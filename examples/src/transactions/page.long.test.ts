@@ -1,4 +1,4 @@
-// Runs the examples of docs/guides/transactions.md and docs/guides/outbox.md on real databases.
+// Runs the examples of the guides and references for transactions and the outbox on real databases.
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -17,7 +17,9 @@ import { fulfil, open, placeOrder } from "./orders.ts";
 
 const fileAt = (path: string) => fileURLToPath(new URL(path, import.meta.url));
 const read = (path: string) => readFileSync(fileAt(path), "utf8");
-const page = read("../../../docs/guides/transactions.md") + read("../../../docs/guides/outbox.md");
+const page = ["guides/transactions", "reference/transactions", "guides/outbox", "reference/outbox"]
+  .map((name) => read(`../../../docs/${name}.md`))
+  .join("");
 const blocks = (language: string) =>
   [...page.matchAll(new RegExp(`^\`\`\`${language}\\n([^]*?)\\n\`\`\``, "gm"))].map(([, text]) => text);
 const ORDERS = "CREATE TABLE orders (id varchar(20) PRIMARY KEY, item text)";

@@ -1,4 +1,4 @@
-// Runs the adapters of docs/guides/transactions.md with the real libraries, on real databases.
+// Runs the adapters of docs/reference/transactions.md with the real libraries, on real databases.
 
 import assert from "node:assert/strict";
 import { before, it } from "node:test";

@@ -193,8 +193,12 @@ async function followNestGuide(project: Project): Promise<void> {
     );
   const [key] = /publickeyv1_\S+/.exec(await holdfast("version --server"));
   const extension = project.manifest().type === "module" ? ".js" : "";
-  const page = readFileSync(join(import.meta.dirname, "../../../../docs/guides/frameworks/nest.md"), "utf8");
-  for (const [, path, code] of page.matchAll(/^```ts\n\/\/ (\S+)\n([^]*?)^```/gm))
+  const page = readFileSync(
+    join(import.meta.dirname, "../../../../docs/guides/frameworks/README.md"),
+    "utf8",
+  );
+  const section = page.split(/^## /m).find((text) => text.startsWith("NestJS\n"));
+  for (const [, path, code] of section.matchAll(/^```ts\n\/\/ (\S+)\n([^]*?)^```/gm))
     project.write({ [path]: code.replace("publickeyv1_…", key).replace('.js"', `${extension}"`) });
   const appModule = readFileSync(join(project.directory, "src/app.module.ts"), "utf8").replace(
     "imports: [",

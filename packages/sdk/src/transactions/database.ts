@@ -18,7 +18,7 @@ export interface TransactionMode {
 }
 
 /**
- * Connects `transaction` to a query builder or another driver. docs/guides/transactions.md has adapters for Kysely, Drizzle and
+ * Connects `transaction` to a query builder or another driver. docs/reference/transactions.md has adapters for Kysely, Drizzle and
  * Prisma.
  */
 export interface DatabaseAdapter<Tx> {
