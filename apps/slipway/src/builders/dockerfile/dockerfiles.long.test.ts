@@ -1,5 +1,5 @@
 /**
- * Tests the table rows of docs/slipway/dockerfiles.md, with the system's buildah and with the current version that `.ci/run`
+ * Tests the features in docs/slipway/dockerfiles.md, with the system's buildah and with the current version that `.ci/run`
  * installs.
  */
 

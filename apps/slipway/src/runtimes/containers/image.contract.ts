@@ -1,6 +1,6 @@
 /**
- * Contract tests for the effect of each image configuration field, run on every container engine. See the table in
- * containers.md.
+ * Contract tests for the effect of each image configuration field, run on every container engine. See the rules in
+ * image-configuration.md.
  */
 
 import assert from "node:assert/strict";
