@@ -1,28 +1,25 @@
-/**
- * Rates the health of one handler on one release from its outcome counts. It is a pure function, so every server reaches the
- * same verdict.
- */
+/** Rates the handlers of one release from their outcome counts. Every server reaches the same verdicts. */
 
 import type { HandlerOutcomes, OutcomeCounts } from "@holdfast/engine";
+
+import { compareFailureRates, STALLS, TERMINAL_ERRORS, type RateComparison } from "./failure-rate.ts";
 
 export type HandlerHealth = {
   readonly outcomes: Readonly<HandlerOutcomes>;
   /**
-   * The rating. "waiting" means that calls have suspended and the failure rate is normal, but the code after the suspension
-   * point might never have run. "unproven" means that there are too few outcomes, or that the rate of terminal errors is
-   * high and there is no earlier release to compare it with.
+   * "failing" means that a failure rate is worse than the baseline. "unproven" means that calls have failed, but the data is
+   * insufficient. "waiting" means that the rates are normal, but no call has succeeded yet.
    */
   readonly verdict: "healthy" | "failing" | "waiting" | "unproven";
-  /** The counts against which later releases are compared. Present only for a healthy handler with successes. */
-  readonly baseline?: OutcomeCounts;
+  /** The counts of an earlier healthy release, with which the handler was compared. */
+  readonly baseline: OutcomeCounts | undefined;
+  /** The counts with which later releases are compared. Present only for a healthy handler. */
+  readonly nextBaseline?: OutcomeCounts | undefined;
   /** The number of consecutive failures among the latest calls, if it is more than chance would explain. Otherwise 0. */
   readonly failingStreak: number;
 };
 
-/**
- * A handler needs at least this many failures to count as failing, and at least this many successes to outweigh later
- * failures.
- */
+/** The minimum length of a failing streak, and the minimum number of successes that outweigh later failures. */
 const CALLS_MIN = 3;
 /**
  * If a release starts with at least this many successes, any number of later failures is attributed to an outage rather than
@@ -30,70 +27,76 @@ const CALLS_MIN = 3;
  */
 const OPENING_PROVEN = 20;
 const STREAK_PER_SUCCESS_MAX = 10;
-/**
- * The increase over the baseline's rate that counts as abnormal. Terminal errors are often business outcomes, so their
- * margin is larger.
- */
-const MARGINS = { failed: 0.2, stalled: 0.05 };
-/** The rate that counts as abnormal when there is no baseline. */
-const SHARES_WITHOUT_BASELINE = { failed: 0.9, stalled: 0.5 };
-/** The number of standard errors by which a rate must exceed the baseline's rate. */
-const Z_MIN = 2.5;
 const CHANCE_MAX = 0.01;
 
 export function totalOf({ succeeded, failed, stalled }: OutcomeCounts): number {
   return succeeded + failed + stalled;
 }
 
+/** Returns true if the handler has failed on a release, and is not known to work there. */
+export function mayBeFailing(health: HandlerHealth | undefined): boolean {
+  return health?.verdict === "failing" || health?.verdict === "unproven";
+}
+
+export function rateHandlers(
+  all: ReadonlyArray<Readonly<HandlerOutcomes>>,
+  baselines: ReadonlyMap<string, OutcomeCounts>,
+): readonly HandlerHealth[] {
+  const handlers = all.map((outcomes) => rateHandler(outcomes, baselines.get(outcomes.handler)));
+  if (!handlers.every(mayBeFailing) || all.some((counts) => waitingOf(counts) > 0)) return handlers;
+  // Nothing shows that the release works, so no baseline excuses its failures, and a single stall counts.
+  return handlers.map((health) =>
+    compare(health.outcomes, undefined, 1).includes("worse") ? { ...health, verdict: "failing" } : health,
+  );
+}
+
 /**
- * Rates a handler. It is healthy if either its total counts or its initial counts (`opening`) are normal. The initial counts
- * keep a release healthy when a dependency fails after the release has proven itself. `usual` is the baseline of the last
- * healthy release.
+ * A handler is healthy if either its total counts or its initial counts (`opening`) are normal. The initial counts keep a
+ * release healthy when a dependency fails after the release has proven itself.
  */
-export function judgeHandler(
+function rateHandler(
   outcomes: Readonly<HandlerOutcomes>,
-  usual: OutcomeCounts | undefined,
+  baseline: OutcomeCounts | undefined,
 ): HandlerHealth {
-  const { succeeded, failed, stalled, suspended, opening } = outcomes;
+  const { succeeded, failed, stalled, opening } = outcomes;
   const streak = Math.min(outcomes.streak, failed + stalled);
-  const before = usual ?? opening;
+  const before = baseline ?? opening;
   const isChance = before.succeeded > 0 && (before.failed / totalOf(before)) ** streak > CHANCE_MAX;
-  const common = { outcomes, failingStreak: streak >= CALLS_MIN && !isChance ? streak : 0 };
+  const common = { outcomes, baseline, failingStreak: streak >= CALLS_MIN && !isChance ? streak : 0 };
   const hasOpened =
     opening.succeeded >= OPENING_PROVEN ||
     (opening.succeeded >= CALLS_MIN && streak <= STREAK_PER_SUCCESS_MAX * opening.succeeded);
   const views = hasOpened ? [opening, outcomes] : [outcomes];
-  const normal = views.filter((counts) => abnormalKind(counts, usual) === undefined);
+  const normal = views.filter((counts) => compare(counts, baseline).every((rate) => rate === "not-worse"));
   if (succeeded > 0 && normal.length > 0) {
     // Use the totals as the baseline, because the initial counts are a small sample. During a failing streak, use the
     // initial counts instead, so that an outage does not become the baseline.
-    const baseline = common.failingStreak === 0 ? normal.at(-1) : normal[0];
-    return { ...common, verdict: "healthy", ...(baseline && { baseline }) };
+    return { ...common, verdict: "healthy", nextBaseline: normal.at(common.failingStreak === 0 ? -1 : 0) };
   }
   // Invocations that are waiting without an error have no outcome yet, and may all succeed.
-  const optimistic = { failed, stalled, succeeded: Math.max(succeeded, suspended - failed - stalled) };
-  const kind = abnormalKind(optimistic, usual);
-  if (kind === "stalled" || (kind === "failed" && usual !== undefined))
-    return { ...common, verdict: "failing" };
-  const onlyWaits = optimistic.succeeded > 0 && normal.length > 0;
+  const optimistic = { failed, stalled, succeeded: Math.max(succeeded, waitingOf(outcomes)) };
+  const [stalls, errors] = compare(optimistic, baseline);
+  // A handler that has never been healthy may reject most calls by design.
+  if (stalls === "worse" || (errors === "worse" && baseline)) return { ...common, verdict: "failing" };
+  const onlyWaits = failed + stalled === 0 || (optimistic.succeeded > 0 && normal.length > 0);
   return { ...common, verdict: onlyWaits ? "waiting" : "unproven" };
 }
 
-function abnormalKind(
+/** Returns the minimum number of invocations that have reached a wait and have not failed. */
+function waitingOf({ suspended, failed, stalled }: Readonly<HandlerOutcomes>): number {
+  return suspended - failed - stalled;
+}
+
+function compare(
   counts: OutcomeCounts,
-  usual: OutcomeCounts | undefined,
-): keyof typeof MARGINS | undefined {
-  return (["stalled", "failed"] as const).find((kind) => {
-    if (counts[kind] < CALLS_MIN) return false;
-    const total = totalOf(counts);
-    const share = counts[kind] / total;
-    if (usual === undefined) return share >= SHARES_WITHOUT_BASELINE[kind];
-    const usualTotal = totalOf(usual);
-    const increase = share - usual[kind] / usualTotal;
-    if (increase < MARGINS[kind]) return false;
-    // An increase this large is abnormal even if the baseline has too few samples for the significance test below.
-    if (increase >= SHARES_WITHOUT_BASELINE[kind]) return true;
-    const pooled = (counts[kind] + usual[kind]) / (total + usualTotal);
-    return increase >= Z_MIN * Math.sqrt(pooled * (1 - pooled) * (1 / total + 1 / usualTotal));
-  });
+  baseline: OutcomeCounts | undefined,
+  stallsMin = STALLS.failuresMin,
+): readonly RateComparison[] {
+  return (["stalled", "failed"] as const).map((kind) =>
+    compareFailureRates(
+      { ended: totalOf(counts), failed: counts[kind] },
+      baseline && { ended: totalOf(baseline), failed: baseline[kind] },
+      kind === "stalled" ? { ...STALLS, failuresMin: stallsMin } : TERMINAL_ERRORS,
+    ),
+  );
 }

@@ -13,7 +13,8 @@ import { counted, numberText, releaseId, type ReleaseInfo } from "@holdfast/prot
 
 import { iso } from "../base/shown-time.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
-import { judgeHandler, totalOf, type HandlerHealth } from "./handler-health.ts";
+import { BASELINE_CALLS_MIN } from "./failure-rate.ts";
+import { rateHandlers, totalOf, type HandlerHealth } from "./handler-health.ts";
 
 export type ReleaseSource = Pick<EngineAccess, "tables"> & {
   readonly store: Pick<EngineAccess["store"], "countInvocations">;
@@ -62,9 +63,7 @@ export function releasesOf(engine: ReleaseSource, service: string): ServiceRelea
   const elsewhere = Map.groupBy(engine.releasesElsewhere?.(service) ?? [], ({ number }) => number);
   const releases = history.releases.map((stored, index): JudgedRelease => {
     const own = sumOutcomes(stored, elsewhere.get(stored.number));
-    const handlers = outcomesOf(engine, service, history, stored, own).map((outcomes) =>
-      judgeHandler(outcomes, baselines.get(outcomes.handler)),
-    );
+    const handlers = rateHandlers(outcomesOf(engine, service, history, stored, own), baselines);
     const next = history.releases[index + 1];
     const mayBeRolledBack =
       stored.reconstructed === true &&
@@ -72,7 +71,9 @@ export function releasesOf(engine: ReleaseSource, service: string): ServiceRelea
       next.registeredAt < stored.registeredAt;
     const judged = healthOf(stored, handlers, rolledBack.has(stored.number), mayBeRolledBack);
     if (judged.health === "healthy")
-      for (const { outcomes, baseline } of handlers) if (baseline) baselines.set(outcomes.handler, baseline);
+      for (const { outcomes, baseline, nextBaseline } of handlers)
+        if (nextBaseline && (baseline === undefined || totalOf(nextBaseline) >= BASELINE_CALLS_MIN))
+          baselines.set(outcomes.handler, nextBaseline);
     const [id, name] = [releaseId(stored.number), nameOfRelease(stored)];
     const info: ReleaseInfo = {
       id,
@@ -202,7 +203,6 @@ function healthOf(
   isRolledBack: boolean,
   mayBeRolledBack: boolean,
 ): Pick<ReleaseInfo, "health" | "healthReason"> {
-  const calls = sumOf(handlers);
   const failing = handlers.find(({ verdict }) => verdict === "failing");
   const evidence =
     failing === undefined
@@ -215,13 +215,8 @@ function healthOf(
       health: "unproven",
       healthReason: "it may have been rolled back before release history was recorded",
     };
-  if (handlers.some(({ verdict }) => verdict === "healthy"))
-    return { health: "healthy", healthReason: evidence };
-  const isWaiting = handlers.some(({ outcomes }) => outcomes.suspended > calls.failed + calls.stalled);
-  // There is no evidence that the release works. Rate it as failing after a stall or three terminal errors, because one or
-  // two can be normal business outcomes.
-  const isFailing = !isWaiting && (calls.stalled > 0 || calls.failed > 2);
-  return { health: isFailing ? "failing" : "unproven", healthReason: evidence };
+  const isHealthy = handlers.some(({ verdict }) => verdict === "healthy");
+  return { health: isHealthy ? "healthy" : "unproven", healthReason: evidence };
 }
 
 function failuresText(counts: OutcomeCounts): string {

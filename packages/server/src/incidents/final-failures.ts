@@ -16,7 +16,7 @@ import {
 
 import { iso } from "../base/shown-time.ts";
 import { totalOf } from "../history/handler-health.ts";
-import { releasesOf, type JudgedRelease } from "../history/releases.ts";
+import { releasesOf } from "../history/releases.ts";
 import { hasExpired } from "../metrics/handler-meters.ts";
 import { isLostInPause, isPaused, openAction, pauseAction, RULES_ACTION, sharesKeys } from "./actions.ts";
 import {
@@ -31,16 +31,7 @@ import {
   type Handler,
 } from "./finding.ts";
 import { beginningOf, failedChangeOf, isFailingNow, pastRollbackOf } from "./release.ts";
-import {
-  FAILED_MIN,
-  SHARE_MIN,
-  SHARE_WITHOUT_PAST,
-  shareText,
-  sumOf,
-  surgeIn,
-  type Ended,
-  type Surge,
-} from "./surges.ts";
+import { FAILED_MIN, shareText, sumOf, surgeIn, type Ended, type Surge } from "./surges.ts";
 import { tagsOf, whose, type Row, type Survey } from "./survey.ts";
 import { RECENT_MS, seriesOf, type Usual } from "./usual.ts";
 
@@ -80,8 +71,8 @@ export async function findFinalFailures(survey: Survey, usual: Usual): Promise<F
     const before = Math.min(now - RECENT_MS, known ?? Infinity) - HOUR;
     const older = endedOf(await usual.week(now), of).filter(({ at }) => at <= before);
     // A handler that rejects most calls may be working as designed, but expiring calls always indicate a problem.
-    const shareWithoutPast = engine.meters.of(of).expired >= FAILED_MIN ? SHARE_MIN : SHARE_WITHOUT_PAST;
-    const surge = surgeIn(endedOf(recent, of), older, shareWithoutPast, known) ?? surgeOnRelease(survey, of);
+    const isExpiring = engine.meters.of(of).expired >= FAILED_MIN;
+    const surge = surgeIn(endedOf(recent, of), older, isExpiring, known) ?? surgeOnRelease(survey, of);
     if (surge !== undefined) surges.push([of, surge]);
   }
   const worst = surges.toSorted(([, a], [, b]) => b.share - a.share).slice(0, HANDLERS_MAX);
@@ -144,15 +135,13 @@ function endedOf(series: readonly HistorySeries[], of: Handler): Ended[] {
  * which a history interval may include.
  */
 function surgeOnRelease({ engine, now }: Survey, { service, handler }: Handler): Surge | undefined {
-  const { current, releases = [] } = releasesOf(engine, service) ?? {};
-  const healthOn = (release: JudgedRelease | undefined) =>
-    release?.handlers.find(({ outcomes }) => outcomes.handler === handler);
-  const health = healthOn(current);
+  const health = releasesOf(engine, service)?.current.handlers.find(
+    (one) => one.outcomes.handler === handler,
+  );
   if (health?.verdict !== "failing" || now - health.outcomes.lastFailureAt > RECENT_MS) return undefined;
   const failed = Math.min(health.failingStreak, health.outcomes.failed);
-  const usual = releases.map((release) => healthOn(release)?.baseline).findLast(Boolean);
-  if (failed < FAILED_MIN || usual === undefined) return undefined;
-  const usualShare = usual.failed / totalOf(usual);
+  if (failed < FAILED_MIN || health.baseline === undefined) return undefined;
+  const usualShare = health.baseline.failed / totalOf(health.baseline);
   return { at: health.outcomes.streakSince, ended: failed, failed, share: 1, usualShare };
 }
 

@@ -5,20 +5,13 @@
 
 import { counted, HOUR, MINUTE, sentenceTime } from "@holdfast/protocol";
 
+import { TERMINAL_ERRORS } from "../history/failure-rate.ts";
 import { OTHER } from "../metrics/handler-meters.ts";
 import { ALL_HANDLERS, type RejectedBody } from "../metrics/rejected-requests.ts";
 import { openAction } from "./actions.ts";
 import { nameOf, pageOf, short, type Finding, type Handler } from "./finding.ts";
 import { contractChangeOf } from "./release.ts";
-import {
-  SHARE_MIN,
-  SHARE_WITHOUT_PAST,
-  shareText,
-  sumOf,
-  surgeIn,
-  type Ended,
-  type Surge,
-} from "./surges.ts";
+import { shareText, sumOf, surgeIn, type Ended, type Surge } from "./surges.ts";
 import type { Survey } from "./survey.ts";
 
 /** The length of the sliding window. An incident is resolved at most this long after the last rejection. */
@@ -69,8 +62,7 @@ export class RejectionWatch {
       traffic.isReleaseBlamed = false;
       if (traffic.recent.every(({ failed }) => failed === 0)) continue;
       await survey.engine.pause();
-      const shareWithoutPast = known === undefined ? SHARE_WITHOUT_PAST : SHARE_MIN;
-      const surge = surgeIn(traffic.recent, [traffic.usual], shareWithoutPast, known);
+      const surge = surgeIn(traffic.recent, [traffic.usual], known !== undefined, known);
       const finding = surge && findingOf(survey, identity, traffic, surge);
       traffic.isReleaseBlamed = finding?.severity === "page";
       if (finding !== undefined) findings.set(identity, finding);
@@ -128,7 +120,7 @@ export class RejectionWatch {
       );
       const isBack =
         finding.handler === undefined && engine.tables.service(finding.service ?? "") !== undefined;
-      return !isBack && failed >= ended * SHARE_MIN ? [finding] : [];
+      return !isBack && failed >= ended * TERMINAL_ERRORS.margin ? [finding] : [];
     });
   }
 }

@@ -75,6 +75,18 @@ test("after a broken hotfix, the incident names the first broken release and the
   assert.deepEqual(await r.beginning("c", since), [words, undefined]);
 });
 
+test("a rollback is suggested only when the failure rate is known to be worse", async () => {
+  const r = new Releases();
+  r.release("a", "v1", 12, 0);
+  const since = r.release("b", "v2", 0, 0);
+  const reject = () => r.w.attempt(r.w.invoke("billing/charge")).return({ code: 402, message: "declined" });
+  reject();
+  reject();
+  assert.deepEqual(await r.beginning("b", since), [`since ${sentenceTime(since)}`, undefined]);
+  reject();
+  assert.deepEqual(await r.beginning("b", since), [`since release v2 at ${sentenceTime(since)}`, "v1"]);
+});
+
 test("a rollback does not change which release is blamed", async () => {
   const r = new Releases();
   r.release("a", "v1", 12, 0);

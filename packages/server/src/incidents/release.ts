@@ -15,12 +15,12 @@ import { lastHealthyBefore, verifyServed } from "../admin/versions/roll-back-tar
 import { checkInput } from "../bodies/input-check.ts";
 import type { Engine } from "../engine/engine.ts";
 import { breakingChangeOf, handlerOn } from "../history/contracts.ts";
-import { totalOf, type HandlerHealth } from "../history/handler-health.ts";
+import { BASELINE_CALLS_MIN } from "../history/failure-rate.ts";
+import { mayBeFailing, totalOf, type HandlerHealth } from "../history/handler-health.ts";
 import { releasesOf, type JudgedRelease, type ServiceReleases } from "../history/releases.ts";
 import type { RejectedBody } from "../metrics/rejected-requests.ts";
 import { openAction } from "./actions.ts";
 import { command, pageOf, type AlertCause, type Handler } from "./finding.ts";
-import { PAST_MIN } from "./surges.ts";
 import type { Survey } from "./survey.ts";
 
 /** If failures start within this time after a release, the incident mentions that release even if its first calls succeeded. */
@@ -71,7 +71,9 @@ export async function beginningOf(
     : releases.findLast(({ info }) => deployments.includes(info.deployment));
   if (failingOn === undefined) return plain;
   const first = firstBroken(history, failingOn, { handler, deployments, since });
-  if (first === undefined || since - first.stored.registeredAt > BLAMED_MS) {
+  const suspects = first === undefined ? [] : releases.slice(releases.indexOf(first));
+  const isWorse = suspects.some((release) => healthOn(release, handler)?.verdict === "failing");
+  if (first === undefined || !isWorse || since - first.stored.registeredAt > BLAMED_MS) {
     const afterRollback = failingOn === current ? beginningAtRollback(history, handler, since) : undefined;
     if (afterRollback !== undefined) return afterRollback;
     const afterMs = since - failingOn.stored.registeredAt;
@@ -84,32 +86,23 @@ export async function beginningOf(
   const words = `since ${name === undefined ? "the release" : `release ${name}`} at ${sentenceTime(registeredAt)}`;
   // If a hotfix works, the calls that remain on the broken release should be moved to it. No rollback is needed.
   const isUntested = blocksKeys && !history.isRolledBack && healthOn(current, handler)?.verdict !== "healthy";
-  const needsRollback = current === failingOn || isFailing(current, handler) || isUntested;
+  const needsRollback = current === failingOn || isSuspect(current, handler) || isUntested;
   const target = needsRollback ? await targetOf(engine, history, first, handler) : undefined;
   return {
     words,
     // Use the release's counts only if the failures started soon after the release. Otherwise the counts may include an
     // earlier incident.
-    ...(since - registeredAt <= SOON_MS && { blamed: countsFrom(history, first, handler) }),
+    ...(since - registeredAt <= SOON_MS && { blamed: countsOf(suspects, handler) }),
     ...(target && { rollBack: rollBackAction(history, target, `${handler} is failing`) }),
   };
 }
 
-function countsFrom(
-  { releases }: ServiceReleases,
-  first: JudgedRelease,
-  handler: string,
-): NonNullable<Beginning["blamed"]> {
-  const healths = releases.map((release) => healthOn(release, handler));
-  const index = releases.indexOf(first);
-  const usual = healths
-    .slice(0, index)
-    .map((health) => health?.baseline)
-    .findLast((counts) => counts && totalOf(counts) >= PAST_MIN);
-  const broken = healths.slice(index).filter(isBroken);
+function countsOf(blamed: readonly JudgedRelease[], handler: string): NonNullable<Beginning["blamed"]> {
+  const healths = blamed.map((release) => healthOn(release, handler)).filter(mayBeFailing);
+  const usual = healths[0]?.baseline;
   return {
-    failed: broken.reduce((sum, health) => sum + (health?.outcomes.failed ?? 0), 0),
-    usualShare: usual && usual.failed / totalOf(usual),
+    failed: healths.reduce((sum, health) => sum + (health?.outcomes.failed ?? 0), 0),
+    usualShare: usual && totalOf(usual) >= BASELINE_CALLS_MIN ? usual.failed / totalOf(usual) : undefined,
   };
 }
 
@@ -196,10 +189,10 @@ function dryRunAction(label: string, service: string, target: JudgedRelease): In
   return openAction(label, pageOf(["services", service]), ...words);
 }
 
-/** Returns false if the current release is failing, because a moved call could fail permanently there. */
+/** Returns false if the current release may be failing, because a moved call could fail permanently there. */
 export function isSafeToMove(engine: Engine, service: string, handler?: string): boolean {
   const current = releasesOf(engine, service)?.current;
-  return current !== undefined && !isFailing(current, handler);
+  return current !== undefined && !isSuspect(current, handler);
 }
 
 /** Returns the caution for a move, or undefined if the handler has proven healthy on the current release. */
@@ -266,7 +259,7 @@ export function pastRollbackOf(engine: Engine, { service, handler }: Handler): P
     health !== undefined &&
     health.failingStreak > 0 &&
     health.outcomes.lastFailureAt > (changes.at(-1)?.at ?? 0);
-  if (isBroken(health) || isOutageSince) return undefined;
+  if (mayBeFailing(health) || isOutageSince) return undefined;
   const left = legOf(history, current).sources;
   return {
     to: current.info.name,
@@ -332,17 +325,10 @@ function healthOn({ handlers }: JudgedRelease, handler: string): HandlerHealth |
   return handlers.find(({ outcomes }) => outcomes.handler === handler);
 }
 
-/**
- * Returns true if the handler has failed on a release without proving healthy there. The incident already shows that the
- * handler is failing, so no further evidence is needed.
- */
-function isBroken(health: HandlerHealth | undefined): boolean {
-  if (health === undefined || health.verdict === "healthy" || health.verdict === "waiting") return false;
-  return health.outcomes.failed + health.outcomes.stalled > 0;
-}
-
-function isFailing(release: JudgedRelease, handler: string | undefined): boolean {
-  return release.info.health === "failing" || (handler !== undefined && isBroken(healthOn(release, handler)));
+function isSuspect(release: JudgedRelease, handler: string | undefined): boolean {
+  return (
+    release.info.health === "failing" || (handler !== undefined && mayBeFailing(healthOn(release, handler)))
+  );
 }
 
 /** The calls of an incident that have its most common error. */
@@ -385,7 +371,7 @@ function firstBroken(
   failures: Failures,
 ): JudgedRelease | undefined {
   const { handler, since } = failures;
-  if (!isBroken(healthOn(failingOn, handler))) return undefined;
+  if (!mayBeFailing(healthOn(failingOn, handler))) return undefined;
   // A reconstructed release may have had successes that are no longer known.
   if (failingOn.stored.reconstructed && since - failingOn.stored.registeredAt > SOON_MS) return undefined;
   let first = failingOn;
@@ -397,7 +383,7 @@ function firstBroken(
     if (release.info.health === "rolled-back" && changes.some(leftIt)) continue;
     const health = healthOn(release, handler);
     if (health === undefined) continue;
-    if (isBroken(health)) first = release;
+    if (mayBeFailing(health)) first = release;
     else if (isOutage(release, health, first, failures)) return undefined;
     else if (health.verdict === "healthy") return first;
   }
@@ -418,7 +404,7 @@ async function targetOf(
   const wouldHelp =
     target !== history.current &&
     served?.handlers.some(({ name }) => name === handler) === true &&
-    !isBroken(healthOn(target, handler));
+    !mayBeFailing(healthOn(target, handler));
   return wouldHelp && (await isServed(engine, history, target)) ? target : undefined;
 }
 

@@ -1,0 +1,41 @@
+/** The comparison of failure rates on which release health, incidents and suggested rollbacks are based. */
+
+/** `ended` counts all calls that have an outcome, including the failed ones. */
+export type FailureCounts = { readonly ended: number; readonly failed: number };
+export type RateComparison = "worse" | "not-worse" | "insufficient-data";
+
+export type FailureTolerance = {
+  /** Fewer failures are ignored. */
+  readonly failuresMin: number;
+  /** The smallest increase of the rate that is abnormal. */
+  readonly margin: number;
+  /** The lowest abnormal rate if there is no baseline. */
+  readonly rateWithoutBaseline: number;
+};
+
+/** Terminal errors are often business outcomes, so more of them are tolerated. */
+export const TERMINAL_ERRORS: FailureTolerance = { failuresMin: 3, margin: 0.2, rateWithoutBaseline: 0.9 };
+export const STALLS: FailureTolerance = { failuresMin: 3, margin: 0.05, rateWithoutBaseline: 0.5 };
+
+/** Fewer calls do not count as a baseline. */
+export const BASELINE_CALLS_MIN = 10;
+/** This is high because every incident check repeats the comparison for every handler. */
+const STANDARD_ERRORS = 5;
+
+/** The result is "insufficient-data" if the rate has risen by the margin, but chance could explain the increase. */
+export function compareFailureRates(
+  { ended, failed }: FailureCounts,
+  baseline: FailureCounts | undefined,
+  { failuresMin, margin, rateWithoutBaseline }: FailureTolerance,
+): RateComparison {
+  if (failed < failuresMin) return "not-worse";
+  const isShort = (baseline?.ended ?? 0) < 2 * BASELINE_CALLS_MIN;
+  if (isShort && failed >= ended * rateWithoutBaseline) return "worse";
+  if (baseline === undefined || baseline.ended < BASELINE_CALLS_MIN) return "not-worse";
+  // A short baseline may have had few failures by chance, so two failures and two successes are added (Agresti-Coull).
+  const normal = isShort ? (baseline.failed + 2) / (baseline.ended + 4) : baseline.failed / baseline.ended;
+  if (failed < ended * (normal + margin)) return "not-worse";
+  // The baseline is a sample too, so its size limits the precision.
+  const standardError = Math.sqrt((normal * (1 - normal)) / Math.min(ended, 4 * baseline.ended));
+  return failed >= ended * (normal + STANDARD_ERRORS * standardError) ? "worse" : "insufficient-data";
+}
