@@ -4,12 +4,7 @@ export { checkTables, type TableProblem, type TableReport } from "./check/check-
 export { BinaryReader, BinaryWriter, DecodeError } from "./codec/binary.ts";
 export { decodeInvocation } from "./codec/invocation-codec.ts";
 export { chunkKey, entriesFromEnd } from "./codec/journal-codec.ts";
-export {
-  decodeRecords,
-  encodeRecord,
-  RECORD_FORMAT_VERSION,
-  RecordVersionError,
-} from "./codec/record-codec.ts";
+export { decodeRecords, encodeRecord, RecordVersionError } from "./codec/record-codec.ts";
 export type {
   AbortAttemptEffect,
   AckRunEffect,

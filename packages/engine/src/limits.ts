@@ -5,6 +5,8 @@
  */
 import { eachDuration, type HandlerDurations, type RetryPolicy } from "@holdfast/protocol";
 
+import { STATE_MACHINE_EDITION } from "./versions.ts";
+
 export const RETENTION_NAMES = [
   "journalRetentionMs",
   "idempotencyRetentionMs",
@@ -45,136 +47,9 @@ export type FoldSettings = HandlerDurations & {
    * a version for each attempt. Replaying those records preserves that behavior and does not pin a version.
    */
   readonly restateVersionMax: number;
-  /**
-   * Incremented whenever the state machine's result for some record changes. Absent in records from first-edition servers.
-   * Old records are applied by the old rules, because later records in their logs depend on the old result. The store format
-   * and the shared-log edition are incremented at the same time, so that older programs reject the data before they modify
-   * it.
-   */
+  /** Selects the behaviors in `versions.ts`. Absent in records from first-edition servers. */
   readonly edition: number;
 };
-
-/**
- * Changes in the second edition:
- * - a call that completed before its first attempt frees its idempotency key;
- * - with Restate's SDKs, an idempotency key identifies the call regardless of its input;
- * - a promise may be settled late;
- * - a forced registration of an older deployment makes it the newest again.
- */
-const SECOND_EDITION = 2;
-
-/**
- * Changes in the third edition:
- * - whether a cancel propagates depends on the protocol of the invocation's attempts, not on its current deployment;
- * - a promise may be settled before its workflow starts, and expires if the workflow never starts;
- * - a registration that differs only in SDK or runtime is not a new deployment.
- */
-const THIRD_EDITION = 3;
-
-/**
- * Changes in the fourth edition:
- * - a workflow can be restarted;
- * - a restart also keeps commands that have no result, and waits for them again;
- * - a restarted caller joins the workflow that it had started earlier.
- */
-const FOURTH_EDITION = 4;
-
-/**
- * Changes in the fifth edition:
- * - a full journal still accepts the steps in flight, and has room for cleanup;
- * - a handler's call with an empty key fails, and a send with an empty key pauses the handler;
- * - a registration that differs only in its SDK's capabilities is not a new deployment;
- * - the input entry stores a stamp of the handler's schemas;
- * - a call whose input was rejected frees its key;
- * - a second cancel does not interrupt the cleanup after the first;
- * - an invocation with an idempotency key has its own seed;
- * - restarting a delayed send that never started keeps its start time;
- * - a handler's call with a key longer than `KEY_LENGTH_MAX` is rejected;
- * - the state machine looks up the run when a handler attaches to a workflow by key;
- * - the id of a workflow's next run can be reserved;
- * - a handler's call with an idempotency key hashes its input as JSON, not as bytes.
- */
-const FIFTH_EDITION = 5;
-
-/**
- * Changes in the sixth edition, by area.
- *
- * Admission:
- * - a delayed call that arrives after `debounceMax` starts a new series and does not supersede the waiting call;
- * - a replacement does not expire unless the call that it replaces could;
- * - new calls get a share of a queue that is filled with retries and resumptions;
- * - a call that leaves the queue of its scope without starting does not use up the scope's round-robin turn.
- *
- * Cancellation:
- * - if an attempt fails before it has seen a cancellation, the next attempt starts immediately.
- *
- * Failures:
- * - an attempt that ends with `INCOMPATIBLE_CODE` is recorded as `incompatible-code` instead of `handler-error`;
- * - the messages in `rules/stored-messages.ts` are reworded.
- *
- * Schedule occurrences:
- * - occurrences that are due when a schedule's timing changes, or when code stops declaring it, still get an outcome;
- * - a schedule records the periods in which it started runs or was undeclared, and leaves a profile when it is deleted;
- * - a backfill does not displace regular occurrences, and an outage does not make occurrences overlap;
- * - an occurrence that was due during a pause is skipped even if the schedule is resumed before it fires;
- * - `create` with `paused` pauses an existing schedule;
- * - a schedule that switches from `every` back to `cron` gets its time zone back.
- *
- * Releases:
- * - each service has a release history, with the outcomes of invocations on each release;
- * - after a workflow has become an object, removing a run preserves the lock, the inbox and the state of its key.
- */
-const SIXTH_EDITION = 6;
-
-/**
- * Changes in the seventh edition:
- * - cancelling a restart before its first attempt also cancels the callees that it is waiting for;
- * - a call that was issued before a cancellation, but is recorded after it, is cancelled too;
- * - a large cancellation, kill, completion or deadlock search continues in slices;
- * - an invocation stores the time of its cancellation, and the awaited delayed calls of each object are counted;
- * - a provisional suspension sets a timer that resumes the invocation;
- * - invocations wait in the backlog while the server is at `attemptsMax` or their deployment rejects attempts;
- * - each record has a budget of `sliceSize`, and larger operations continue in later records;
- * - an invocation whose journal was purged is not due again until its retention ends;
- * - a rule change reaches long queues in slices, and an invocation is checked against the current rules before it starts;
- * - handlers can use streams, lists and events;
- * - an engine can be one of several partitions.
- */
-const SEVENTH_EDITION = 7;
-
-/**
- * The eighth edition adds the rules for stopping work, which `docs/reference/stopping.md` specifies. It also retains failures
- * longer (`rules/failure-retention.ts`) and marks those that no handler received (`rules/unhandled-failures.ts`).
- */
-const EIGHTH_EDITION = 8;
-
-export function isSecondEdition({ edition = 1 }: Partial<FoldSettings>): boolean {
-  return edition >= SECOND_EDITION;
-}
-
-export function isThirdEdition({ edition = 1 }: Partial<FoldSettings>): boolean {
-  return edition >= THIRD_EDITION;
-}
-
-export function isFourthEdition({ edition = 1 }: Partial<FoldSettings>): boolean {
-  return edition >= FOURTH_EDITION;
-}
-
-export function isFifthEdition({ edition = 1 }: Partial<FoldSettings>): boolean {
-  return edition >= FIFTH_EDITION;
-}
-
-export function isSixthEdition({ edition = 1 }: Partial<FoldSettings>): boolean {
-  return edition >= SIXTH_EDITION;
-}
-
-export function isSeventhEdition({ edition = 1 }: Partial<FoldSettings>): boolean {
-  return edition >= SEVENTH_EDITION;
-}
-
-export function isEighthEdition({ edition = 1 }: Partial<FoldSettings>): boolean {
-  return edition >= EIGHTH_EDITION;
-}
 
 /** Highest Restate protocol version of servers that predate the `restateVersionMax` setting. */
 export const RESTATE_VERSION_FIRST_MAX = 6;
@@ -201,7 +76,7 @@ export const defaultFoldSettings: Required<FoldSettings> = {
   attemptsMax: 100_000,
   rejectionsMax: 10,
   restateVersionMax: 7,
-  edition: EIGHTH_EDITION,
+  edition: STATE_MACHINE_EDITION,
 };
 
 /** How long a failure stays restartable if no retention period is set. Stored logs depend on this value. */

@@ -33,6 +33,7 @@ import {
   type RowSource,
   type TableReport,
 } from "@holdfast/engine";
+import { STORE_VERSION } from "@holdfast/engine/versions";
 
 import { DirectoryLockedError, lockDirectory } from "./directory-lock.ts";
 import { requireNoObstacle } from "./directory-obstacles.ts";
@@ -51,7 +52,6 @@ import {
 import { messageOf } from "./store/store-damage.ts";
 import { StoreRows } from "./store/store-rows.ts";
 import { requireFormat } from "./store/store-schema.ts";
-import { STORE_VERSION } from "./store/store-tables.ts";
 import { damageIn, type FoundDamage } from "./store/store-verification.ts";
 import { StoreFormatError } from "./store/store.ts";
 

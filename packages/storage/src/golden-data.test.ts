@@ -16,6 +16,7 @@ import { before, test, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 
 import { defaultFoldSettings, Tables } from "@holdfast/engine";
+import { STORE_VERSION } from "@holdfast/engine/versions";
 import { object, service, workflow, type Servable } from "@holdfast/sdk";
 import { Holdfast, LocalClient, Engine } from "@holdfast/server";
 import { systemClock, endpointsOf } from "@holdfast/server/internals";
@@ -25,7 +26,6 @@ import { z } from "zod";
 import { openDataDirectory } from "./data-directory.ts";
 import { inspectDataDirectory } from "./doctor.ts";
 import { rowSource } from "./store/row-source.ts";
-import { STORE_VERSION } from "./store/store-tables.ts";
 import { StoreCorruptError } from "./store/store.ts";
 
 /** Every format that was ever released. */

@@ -68,6 +68,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["release-rows.ts", "The release history of a service"],
     ["placement.ts", "Maps IDs and keys to partitions"],
     ["limits.ts", "The settings and limits of the state machine"],
+    ["versions.ts", "The versions of stored data, and the behaviors of each edition"],
     ["json-hash.ts", "The hash that binds an idempotency key to its input"],
     ["hash.ts", "Hash functions that return the same result on every machine"],
     ["assert.ts", "Assertions, which terminate the process if they fail"],

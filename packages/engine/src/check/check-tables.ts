@@ -3,7 +3,6 @@
  * points to an existing invocation. Used by `holdfast doctor` and by tests. A problem indicates a bug in the engine or
  * corrupt files.
  */
-import { isThirdEdition } from "../limits.ts";
 import type { Invocation, ObjectRow, OpenOperation, TimerRow } from "../rows.ts";
 import { isInBacklog } from "../rules/backlog.ts";
 import { isSlice } from "../rules/slices.ts";
@@ -72,7 +71,7 @@ export function checkTables(tables: Tables): TableReport {
     objects += 1;
     sequences.addObject(object);
     report(describeObject(key), checkObject(tables, key, object));
-    if (isUnclaimed(object) && isThirdEdition(tables.settings)) unclaimed.add(key);
+    if (isUnclaimed(object) && tables.hasBehavior("earlyPromises")) unclaimed.add(key);
   }
   let timers = 0;
   const unscheduled = new Set(Array.from(tables.tasks.all(), ([key]) => key));

@@ -19,17 +19,11 @@ import {
   anyText,
   anyTimer,
 } from "../testing/any-rows.ts";
+import { RECORD_FORMAT_VERSION } from "../versions.ts";
 import { BinaryReader, BinaryWriter, DecodeError } from "./binary.ts";
 import { decodeInvocation, encodeInvocation } from "./invocation-codec.ts";
 import { decodeChunk, encodeChunk } from "./journal-codec.ts";
-import {
-  decodeRecords,
-  encodeRecord,
-  KIND_CODES,
-  RECORD_FORMAT_VERSION,
-  RECORD_KINDS,
-  RecordVersionError,
-} from "./record-codec.ts";
+import { decodeRecords, encodeRecord, KIND_CODES, RECORD_KINDS, RecordVersionError } from "./record-codec.ts";
 import {
   decodeDeployment,
   decodeDocument,

@@ -32,6 +32,7 @@ import {
 } from "../record.ts";
 import type { CallExtras, ServiceOverrides } from "../rows.ts";
 import type { ScheduleChange, ScheduleTick } from "../schedule-rows.ts";
+import { RECORD_FORMAT_VERSION } from "../versions.ts";
 import { readAction, writeAction } from "./action-codec.ts";
 import { BinaryReader, type BinaryWriter, DecodeError } from "./binary.ts";
 import { readEmitEvent, writeEmitEvent } from "./event-codec.ts";
@@ -41,7 +42,6 @@ import { readRestartSlice, writeRestartSlice } from "./restart-slice-codec.ts";
 import { readResult, writeResult } from "./result-codec.ts";
 import { readFlow, readSource, readTarget, writeFlow, writeSource, writeTarget } from "./target-codec.ts";
 
-export const RECORD_FORMAT_VERSION = 6;
 const FIRST_FORMAT = 1;
 const WITH_SCOPE = 2;
 const WITH_RESULT = 3;

@@ -2,7 +2,6 @@
 import { ErrorBehavior } from "@holdfast/protocol";
 
 import type { Outcome } from "../effect.ts";
-import { isSeventhEdition } from "../limits.ts";
 import type { AttemptLostRecord } from "../record.ts";
 import { failAttempt } from "../rules/attempt-end.ts";
 import { DEPLOYMENT_BUSY, DEPLOYMENT_UNAVAILABLE, noteRejection, SESSION_CLOSED } from "../rules/breaker.ts";
@@ -20,7 +19,7 @@ export function loseAttempt(fold: Fold, record: AttemptLostRecord): Outcome {
   const row = fold.tables.invocations.edit(record.id);
   const isBusy = record.code === DEPLOYMENT_BUSY || record.code === SESSION_CLOSED;
   const code = isBusy ? DEPLOYMENT_UNAVAILABLE : record.code;
-  const isRejected = code === DEPLOYMENT_UNAVAILABLE && isSeventhEdition(fold.tables.settings);
+  const isRejected = code === DEPLOYMENT_UNAVAILABLE && fold.tables.hasBehavior("backlog");
   const isThrottled = isRejected && noteRejection(fold, row, record.message, isBusy);
   if ((isRejected && record.code !== SESSION_CLOSED) || code === START_REJECTED) {
     countUnreached(fold, row);

@@ -2,7 +2,6 @@
 import type { ScheduleSettings } from "@holdfast/protocol";
 
 import type { Outcome } from "../effect.ts";
-import { isSixthEdition } from "../limits.ts";
 import type { ChangeScheduleRecord } from "../record.ts";
 import type { Fold } from "../rules/fold.ts";
 import { isCovered, unstartedRuns } from "../rules/schedule-coverage.ts";
@@ -40,7 +39,8 @@ export function changeSchedule(fold: Fold, { name, change }: ChangeScheduleRecor
       return OK;
     case "resume":
       if (row.paused === undefined && row.ended?.why !== "unreadable") return UNCHANGED;
-      if (row.paused !== undefined && isSixthEdition(fold.tables.settings)) row.resumedAt = fold.at;
+      if (row.paused !== undefined && fold.tables.hasBehavior("skipOccurrencesDuringPause"))
+        row.resumedAt = fold.at;
       delete row.paused;
       row.modifiedAt = fold.at;
       if (row.ended?.why === "unreadable") planAnew(fold, row);
@@ -75,7 +75,8 @@ function create(
   const row = schedules.edit(name);
   if (replace) delete row.formerZone;
   const outcome = replaceSet(fold, row, settings);
-  if (!paused || row.paused !== undefined || !isSixthEdition(fold.tables.settings)) return outcome;
+  if (!paused || row.paused !== undefined || !fold.tables.hasBehavior("createPausesExistingSchedule"))
+    return outcome;
   pauseSchedule(fold, row, "");
   armSchedule(fold, row);
   return OK;
@@ -84,7 +85,7 @@ function create(
 function update(fold: Fold, row: ScheduleRow, change: ScheduleChange & { op: "update" }): Outcome {
   const zone = row.set.zone ?? row.formerZone;
   const outcome = replaceSet(fold, row, updatedSet(row, change));
-  if (!isSixthEdition(fold.tables.settings)) return outcome;
+  if (!fold.tables.hasBehavior("restoreScheduleZone")) return outcome;
   if (zone !== undefined && row.set.every !== undefined && !change.unset.includes("zone"))
     row.formerZone = zone;
   else delete row.formerZone;

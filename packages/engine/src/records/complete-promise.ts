@@ -5,7 +5,6 @@
 import type { CertainSchema } from "@holdfast/protocol";
 
 import type { Outcome } from "../effect.ts";
-import { isFifthEdition, isThirdEdition } from "../limits.ts";
 import type { CompletePromiseRecord } from "../record.ts";
 import type { Fold, Refusal } from "../rules/fold.ts";
 import { NEXT_RUN_PROMISE } from "../rules/next-run.ts";
@@ -15,7 +14,7 @@ import type { ObjectName, Tables } from "../tables/tables.ts";
 
 export function completePromiseFromOutside(fold: Fold, record: CompletePromiseRecord): Outcome {
   const { service, key } = record;
-  const refusal = isThirdEdition(fold.tables.settings)
+  const refusal = fold.tables.hasBehavior("earlyPromises")
     ? refuseUnknown(fold.tables, record)
     : refuseBeforeRun(fold.tables, record);
   if (refusal !== undefined) return { ok: false, ...refusal };
@@ -55,7 +54,7 @@ function refuseUnknown(tables: Tables, promise: PromiseName): Refusal | undefine
   }
   if (known.manifest.kind !== "workflow")
     return { code: "promise-not-found", message: `"${service}" is not a workflow, so it has no promises` };
-  if (name === NEXT_RUN_PROMISE && isFifthEdition(tables.settings)) return undefined;
+  if (name === NEXT_RUN_PROMISE && tables.hasBehavior("nextRunReservation")) return undefined;
   const declared = declaredPromises(tables, promise);
   if (declared === undefined || declared.has(name)) return undefined;
   const names = declared.size === 0 ? "none" : [...declared.keys()].join(", ");

@@ -6,7 +6,7 @@ import { eventProblem, flowOf, flowProblem, hasRenamedSubscriber } from "@holdfa
 
 import type { Outcome } from "../effect.ts";
 import type { EventStatus, NewEvent, Recipient, Start } from "../event-rows.ts";
-import { isEighthEdition, PENDING_EVENTS_MAX } from "../limits.ts";
+import { PENDING_EVENTS_MAX } from "../limits.ts";
 import { COORDINATOR } from "../placement.ts";
 import type { EmitEventRecord } from "../record.ts";
 import { startCancelSweep } from "../rules/cancel-on.ts";
@@ -104,7 +104,7 @@ export function acceptEvent(fold: Fold, event: NewEvent, starts: readonly Start[
 }
 
 function statusOf(fold: Fold, { name }: NewEvent, starts: readonly Start[]): EventStatus {
-  if (!isEighthEdition(fold.tables.settings)) return {};
+  if (!fold.tables.hasBehavior("missedEventTracking")) return {};
   const recipients = starts.map(({ target }) => recipientName(target));
   return starts.length === 0 && countMissed(fold, name) ? { recipients, isMissed: true } : { recipients };
 }

@@ -1,6 +1,6 @@
 /** Removes completed invocations when their retention has passed, or to free space. */
 import type { Outcome } from "../effect.ts";
-import { isSeventhEdition, KEPT_FOR_HEIR_MS } from "../limits.ts";
+import { KEPT_FOR_HEIR_MS } from "../limits.ts";
 import type { ExpireRecord } from "../record.ts";
 import type { Invocation } from "../rows.ts";
 import { forgetInvocation } from "../rules/completion.ts";
@@ -50,7 +50,7 @@ function expire(fold: Fold, known: Readonly<Invocation>, budget: boolean): boole
   }
   if (row.journalLength === 0) {
     // An operator has purged the journal. If the row stayed due, every sweep would find it again.
-    if (row.nextRemovalAt <= fold.at && isSeventhEdition(fold.tables.settings))
+    if (row.nextRemovalAt <= fold.at && fold.tables.hasBehavior("deferExpiryAfterPurge"))
       fold.tables.invocations.edit(row.id).nextRemovalAt = row.keptUntil;
     return false;
   }

@@ -1,6 +1,5 @@
 /** Replaces the state of an object or workflow, for operators. */
 import type { Outcome } from "../effect.ts";
-import { isEighthEdition } from "../limits.ts";
 import type { PatchStateRecord } from "../record.ts";
 import type { ObjectRow } from "../rows.ts";
 import type { Fold } from "../rules/fold.ts";
@@ -17,7 +16,7 @@ export function patchState(fold: Fold, record: PatchStateRecord): Outcome {
   const kind = fold.tables.service(service)?.manifest.kind;
   const object = fold.tables.objects.get(objectKeyOf(record));
   // State outlives its service, and must remain erasable.
-  const hasState = isEighthEdition(fold.tables.settings) && (object?.stateVersion ?? 0) > 0;
+  const hasState = fold.tables.hasBehavior("patchStateOfRemovedService") && (object?.stateVersion ?? 0) > 0;
   if (kind === undefined && !hasState)
     return { ok: false, code: "service-not-found", message: `Service "${service}" is not registered` };
   if (kind === "service" && !hasState) {

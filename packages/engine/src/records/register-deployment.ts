@@ -2,7 +2,6 @@
 import { hasRenamedSubscriber, type EndpointManifest, type ServiceManifest } from "@holdfast/protocol";
 
 import type { Outcome } from "../effect.ts";
-import { isEighthEdition, isFifthEdition, isSecondEdition, isThirdEdition } from "../limits.ts";
 import type { RegisterDeploymentRecord } from "../record.ts";
 import { IN_PROCESS_SCHEME, type DeploymentRow } from "../rows.ts";
 import { asStored, deploymentAt, nextRevisions } from "../rules/deployments.ts";
@@ -20,8 +19,13 @@ export function registerDeployment(fold: Fold, record: RegisterDeploymentRecord)
     // Ignore differences that come from restarting the same services on a newer runtime or SDK, which can describe the same
     // schemas in more detail.
     const shown = (each: EndpointManifest): object =>
-      isFifthEdition(tables.settings) ? withoutAbilities(tables, each) : withoutSdk(each);
-    if (isSame || (isThirdEdition(tables.settings) && isSameRegistration(known, record, manifest, shown))) {
+      tables.hasBehavior("registrationIgnoresCapabilities")
+        ? withoutAbilities(tables, each)
+        : withoutSdk(each);
+    if (
+      isSame ||
+      (tables.hasBehavior("registrationIgnoresSdk") && isSameRegistration(known, record, manifest, shown))
+    ) {
       if (!isSame && !record.dryRun) {
         tables.deployments.delete(known.id);
         tables.deployments.insert(known.id, { ...known, manifest });
@@ -118,16 +122,18 @@ function withoutSdk(manifest: EndpointManifest): object {
  * Like `withoutSdk`, but also omits the SDK's capability flags and the release name, which only the release history
  * compares.
  */
-function withoutAbilities({ settings }: Tables, manifest: EndpointManifest): object {
+function withoutAbilities(tables: Tables, manifest: EndpointManifest): object {
   return {
-    ...withoutSdk(isEighthEdition(settings) ? withoutSinceNames(manifest) : manifest),
+    ...withoutSdk(
+      tables.hasBehavior("registrationIgnoresSinceNames") ? withoutSinceNames(manifest) : manifest,
+    ),
     release: undefined,
     signalsToNewest: undefined,
     tellsAwaited: undefined,
     keepsKeys: undefined,
     takesPassed: undefined,
     // An older server stored and compared the flags that it did not know.
-    ...(isEighthEdition(settings) && {
+    ...(tables.hasBehavior("registrationIgnoresNewerFlags") && {
       needsTrace: undefined,
       takesFailures: undefined,
       takesKeptCommands: undefined,
@@ -144,7 +150,8 @@ function isRollBack(
   { id, manifest }: Readonly<DeploymentRow>,
   { force, url }: RegisterDeploymentRecord,
 ): boolean {
-  if (!force || url.startsWith(IN_PROCESS_SCHEME) || !isSecondEdition(tables.settings)) return false;
+  if (!force || url.startsWith(IN_PROCESS_SCHEME) || !tables.hasBehavior("forcedRegistrationReactivates"))
+    return false;
   return manifest.services.some(({ name }) => tables.service(name)?.deployment !== id);
 }
 

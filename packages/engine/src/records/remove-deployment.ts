@@ -1,6 +1,5 @@
 /** Removes a deployment that nothing uses. */
 import type { Outcome } from "../effect.ts";
-import { isThirdEdition } from "../limits.ts";
 import type { RemoveDeploymentRecord } from "../record.ts";
 import type { DeploymentRow } from "../rows.ts";
 import { resetBreaker } from "../rules/breaker.ts";
@@ -31,7 +30,7 @@ function describeUse(tables: Tables, { id, live }: Readonly<DeploymentRow>): str
   const uses: string[] = [];
   const losses: string[] = [];
   const waysOut: string[] = [];
-  const served = isThirdEdition(tables.settings)
+  const served = tables.hasBehavior("protectCurrentDeployment")
     ? [...tables.services].filter(([, { deployment }]) => deployment === id).map(([name]) => name)
     : [];
   // Sort to keep the message deterministic. The order of `tables.services` depends on whether the tables were loaded from a

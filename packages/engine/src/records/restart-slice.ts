@@ -14,7 +14,6 @@ import { decodeMessage, MessageType, type Command, type Failure } from "@holdfas
 
 import { assert, must } from "../assert.ts";
 import type { Outcome } from "../effect.ts";
-import { isEighthEdition } from "../limits.ts";
 import type { PlannedRestart, RestartPart, RestartSliceRecord } from "../record.ts";
 import type { Invocation } from "../rows.ts";
 import { setExtras, type Fold } from "../rules/fold.ts";
@@ -129,7 +128,7 @@ function drain(fold: Fold, id: string): void {
   const entries = tables.restarts.drain(id, DRAINED_PER_UNIT * budgetOf(tables.settings), DRAINED_BYTES);
   if ((tables.invocations.get(id)?.journalLength ?? 0) === 0) return;
   const row = tables.invocations.edit(id);
-  const signals = isEighthEdition(tables.settings) ? entries.filter(isSignal) : [];
+  const signals = tables.hasBehavior("signalsDuringRestartCopy") ? entries.filter(isSignal) : [];
   if (signals.length > 0 || row.inherited?.state !== undefined) markEndOfCopy(row);
   if (row.status === "completed") {
     for (const entry of signals) extendJournal(row, entry);

@@ -8,7 +8,6 @@ import { decodeMessage, isCommandType, MessageType } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
 import type { Outcome } from "../effect.ts";
-import { isEighthEdition, isFifthEdition, isFourthEdition, isThirdEdition } from "../limits.ts";
 import type { RestartRecord } from "../record.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
 import { begin } from "../rules/admission.ts";
@@ -80,7 +79,7 @@ export function createRestart(
     for (const list of known.extras.lists) holdList(fold, row, list);
     setExtras(row, { listBytes: known.extras.listBytes });
   }
-  if (isEighthEdition(fold.tables.settings) && isDetached(known)) setExtras(row, { isSent: true });
+  if (fold.tables.hasBehavior("callOwnership") && isDetached(known)) setExtras(row, { isSent: true });
   const timeoutMs = known.extras?.queueing?.timeoutMs;
   if (timeoutMs !== undefined) setExtras(row, { queueing: { timeoutMs } });
   // No stored event follows the cutoff of a restart, so this never cancels it.
@@ -102,9 +101,13 @@ export function createRestart(
   row.modifiedAt = fold.at;
   for (const command of kept.unanswered.values()) waitAgain(fold, row, command);
   // Restarting a cancelled delayed send keeps its original start time.
-  begin(fold, row, known.attempt === 0 && isFifthEdition(fold.tables.settings) ? known.scheduledAt : 0);
+  begin(
+    fold,
+    row,
+    known.attempt === 0 && fold.tables.hasBehavior("restartKeepsStartTime") ? known.scheduledAt : 0,
+  );
   takeOverSignals(fold, known, row);
-  if (isThirdEdition(fold.tables.settings)) {
+  if (fold.tables.hasBehavior("restartEvent")) {
     const old = fold.tables.invocations.edit(known.id);
     addEvent(old, newEvent(fold, old, "restarted", record.newId, `Restarted as ${record.newId}`));
   }
@@ -116,7 +119,8 @@ export function appendKept(fold: Fold, row: Invocation, entries: readonly Journa
     appendEntry(row, { ...entry, attempt: 0 });
     if (isCommandType(entry.type)) row.commandCount += 1;
     // In `settledSignals`, a cancellation would count as held back, and would be delivered again.
-    else if (!isCancel(entry) || !isEighthEdition(fold.tables.settings)) countSignal(row, entry);
+    else if (!isCancel(entry) || !fold.tables.hasBehavior("restartDeliversCancelOnce"))
+      countSignal(row, entry);
     if (isCancel(entry)) countCancel(fold, row);
     if (entry.deployment !== "") row.recordedOn = entry.deployment;
   }
@@ -146,7 +150,7 @@ export function* checkedJournal(
   if ("ok" in kept) return kept;
   for (const command of kept.unanswered.values()) {
     yield ROW_COST;
-    if (isFourthEdition(tables.settings) && canWaitAgain(tables, command)) continue;
+    if (tables.hasBehavior("restartKeepsPendingCommands") && canWaitAgain(tables, command)) continue;
     return {
       ok: false,
       code: "restart-point-invalid",
@@ -246,7 +250,7 @@ export function isBeingStopped({ tasks }: Tables, known: Readonly<Invocation>): 
 /** Only the newest run of a workflow can be restarted, because a key has one run at a time. */
 function refuseReplacedRun(tables: Tables, known: Readonly<Invocation>): Outcome | undefined {
   const { service, key } = known.target;
-  if (!isFourthEdition(tables.settings))
+  if (!tables.hasBehavior("workflowRestart"))
     return { ok: false, code: "restart-unsupported", message: "A workflow runs once per key" };
   const newest = runOf(tables, known.target);
   if (newest === undefined || newest.id === known.id) return undefined;

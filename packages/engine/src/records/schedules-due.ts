@@ -9,7 +9,7 @@ import {
   type ScheduleSettings,
 } from "@holdfast/protocol";
 
-import { isSixthEdition, SCHEDULE_RUNS_MAX } from "../limits.ts";
+import { SCHEDULE_RUNS_MAX } from "../limits.ts";
 import { placedId } from "../placement.ts";
 import type { Target } from "../rows.ts";
 import { placeOfCall } from "../rules/call-placement.ts";
@@ -89,7 +89,7 @@ function runTimes(fold: Fold, row: ScheduleRow, { late, times, afterOutage }: Sc
     const why = whyNotActive(row, late.last) ?? "late";
     noteNotRun(fold, row, { due: first, why, ...(several.count > 1 ? { several } : {}) });
   }
-  const isLate = isSixthEdition(fold.tables.settings) && afterOutage === true;
+  const isLate = fold.tables.hasBehavior("scheduleRunKinds") && afterOutage === true;
   // The outage also delayed the runs that are in flight.
   if (isLate) for (const run of row.running) run.kind ??= "delayed";
   for (const time of times) {
@@ -154,7 +154,7 @@ export function admitRequested(
   overlap: Overlap,
   by: "run" | "backfill",
 ): void {
-  const kind = by === "backfill" && isSixthEdition(fold.tables.settings) ? by : undefined;
+  const kind = by === "backfill" && fold.tables.hasBehavior("scheduleRunKinds") ? by : undefined;
   admit(fold, row, time, { overlap, isRival: () => true, kind, by });
 }
 

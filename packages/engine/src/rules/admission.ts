@@ -5,7 +5,6 @@
 import type { Failure, Queueing } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
-import { isEighthEdition, isSixthEdition } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
 import { isInBacklog } from "./backlog.ts";
 import { dropEmptyGroup, editGroup, groupKeyOf } from "./call-groups.ts";
@@ -31,7 +30,7 @@ export function begin(fold: Fold, row: Invocation, wanted: number, own?: Queuein
   // Change the status from "queued" first. If the invocation completed during this record while still "queued", the
   // completion would try to remove it from an object inbox that it never joined.
   if (queueing !== undefined) enterStatus(fold, row, "scheduled");
-  const replaces = own?.singleton === "replace" && isEighthEdition(fold.tables.settings);
+  const replaces = own?.singleton === "replace" && fold.tables.hasBehavior("replaceDelayedCalls");
   // A debounced call supersedes its predecessor in `debounce`, as far as `debounceMax` allows.
   const isDelayed = wanted > fold.at && !isDebounced;
   const newer = replaces ? replacementOfSender(fold, row, isDelayed) : undefined;
@@ -58,7 +57,9 @@ function debounce(fold: Fold, row: Invocation, queueing: Queueing, delayedUntil:
   const { debounceMs = 0, debounceMaxMs = Number.POSITIVE_INFINITY } = queueing;
   const group = editGroup(fold.tables, must(groupKeyOf(row), "group of a debounced call"));
   const isSeriesOver =
-    group.since + debounceMaxMs <= fold.at && delayedUntil > fold.at && isSixthEdition(fold.tables.settings);
+    group.since + debounceMaxMs <= fold.at &&
+    delayedUntil > fold.at &&
+    fold.tables.hasBehavior("debounceStartsNewSeries");
   const older = isSeriesOver ? "" : group.debounced;
   if (older === "") group.since = fold.at;
   group.debounced = row.id;
@@ -138,7 +139,7 @@ export function becomeDue(fold: Fold, row: Invocation): void {
  * then not expire, for example while it is waiting for the old call's cleanup. Otherwise, neither call would succeed.
  */
 function replacesUnexpiring({ tables }: Fold, key: string, { singleton }: Queueing): boolean {
-  if (singleton !== "replace" || !isSixthEdition(tables.settings)) return false;
+  if (singleton !== "replace" || !tables.hasBehavior("replacementInheritsNoExpiry")) return false;
   const active = tables.groups.get(key)?.active ?? "";
   return active !== "" && tables.invocations.get(active)?.extras?.expiry === undefined;
 }

@@ -3,7 +3,7 @@ import { ErrorBehavior } from "@holdfast/protocol";
 
 import { assert } from "../assert.ts";
 import { hashText } from "../hash.ts";
-import { isSixthEdition, defaultFoldSettings } from "../limits.ts";
+import { defaultFoldSettings } from "../limits.ts";
 import type { AwaitingSet, Invocation, InvocationEvent } from "../rows.ts";
 import { joinBacklog } from "./backlog.ts";
 import { releaseCancel } from "./cancel-signal.ts";
@@ -115,7 +115,10 @@ export function failAttempt(fold: Fold, row: Invocation, failure: AttemptFailure
  */
 function missedCancel({ tables }: Fold, row: Invocation, { counted, sawCancel }: AttemptFailure): boolean {
   return (
-    row.cancelledInAttempt === row.attempt && counted && sawCancel !== true && isSixthEdition(tables.settings)
+    row.cancelledInAttempt === row.attempt &&
+    counted &&
+    sawCancel !== true &&
+    tables.hasBehavior("retryAfterMissedCancel")
   );
 }
 

@@ -2,7 +2,6 @@
 import { flowOf, isStrictJournal, MessageType, type StartMessage } from "@holdfast/protocol";
 
 import { randomSeedOf } from "../hash.ts";
-import { isEighthEdition } from "../limits.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
 import { objectKeyOf, type Tables } from "../tables/tables.ts";
 import { noteStart } from "./breaker.ts";
@@ -109,6 +108,6 @@ function startMessage(fold: Pick<Fold, "tables" | "at">, row: Readonly<Invocatio
     ...(stepDelays.length === 0 ? {} : { stepDelays }),
     ...(row.idempotencyKey === undefined ? {} : { idempotencyKey: row.idempotencyKey }),
     ...flowOf(row.target),
-    ...(isEighthEdition(tables.settings) && { endsCalls: true }),
+    ...(tables.hasBehavior("callOwnership") && { endsCalls: true }),
   };
 }

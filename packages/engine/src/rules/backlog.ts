@@ -12,7 +12,6 @@
 import { must } from "../assert.ts";
 import type { BacklogPosition, BacklogQueue } from "../backlog-rows.ts";
 import { hashText } from "../hash.ts";
-import { isSeventhEdition } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
 import { nextOccupied } from "../tables/inbox-gaps.ts";
 import { bucketInbox, inboxKey, timerDue, type Tables } from "../tables/tables.ts";
@@ -65,7 +64,7 @@ function deploymentOf(tables: Tables, { deployment, target }: Readonly<Invocatio
 
 /** Returns true if an invocation that has passed its limits must join the backlog instead of starting an attempt. */
 export function mustJoinBacklog({ tables, dequeued }: Fold, row: Readonly<Invocation>): boolean {
-  if (!isSeventhEdition(tables.settings)) return false;
+  if (!tables.hasBehavior("backlog")) return false;
   const { queues, breakers } = tables.backlog;
   const free = freeCapacity(tables);
   if (queues.length === 0 && breakers.length === 0) return free <= 0;

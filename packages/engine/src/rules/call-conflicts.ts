@@ -2,7 +2,6 @@
 import type { Failure } from "@holdfast/protocol";
 
 import { isHashOf } from "../json-hash.ts";
-import { isFourthEdition } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 import type { Fold } from "./fold.ts";
@@ -43,7 +42,7 @@ export function originalsOf({ invocations }: Tables, row: Readonly<Invocation>):
  * call, and gets the outcome of the workflow's latest run.
  */
 function repeatsCall(tables: Tables, run: Readonly<Invocation>, originals: readonly string[]): boolean {
-  if (!isFourthEdition(tables.settings)) return false;
+  if (!tables.hasBehavior("workflowRestart")) return false;
   let first: Readonly<Invocation> | undefined = run;
   while (first?.source.kind === "restart") first = tables.invocations.get(first.source.id);
   return first?.source.kind === "invocation" && originals.includes(first.source.id);

@@ -1,14 +1,13 @@
 /** Decides which callees end with their caller. See docs/reference/stopping.md. */
 import type { CallCommand } from "@holdfast/protocol";
 
-import { isEighthEdition } from "../limits.ts";
 import type { CallMode, Invocation, Waiter } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 import type { Task } from "../task-rows.ts";
 import { isDelivery } from "./tasks.ts";
 
-export function callModeOf({ settings }: Tables, command: CallCommand): CallMode | undefined {
-  if (command.cancellation === undefined || !isEighthEdition(settings)) return undefined;
+export function callModeOf(tables: Tables, command: CallCommand): CallMode | undefined {
+  if (command.cancellation === undefined || !tables.hasBehavior("callOwnership")) return undefined;
   return command.isCleanup === true ? "cleanup" : "owned";
 }
 

@@ -6,7 +6,6 @@ import { MessageType, type Command } from "@holdfast/protocol";
 
 import type { CancelKey, Cutoff } from "../cancel-key.ts";
 import type { Predecessor } from "../event-rows.ts";
-import { isEighthEdition } from "../limits.ts";
 import type { Invocation, InvocationExtras, Target } from "../rows.ts";
 import { topicKey } from "../tables/event-tables.ts";
 import type { Tables } from "../tables/tables.ts";
@@ -15,7 +14,7 @@ import { eventAt } from "./event-topics.ts";
 
 /** Returns the `cancelOn` option in the newest revision of a handler. */
 export function cancelOnOf(tables: Tables, { service, handler }: Target): readonly string[] | undefined {
-  if (tables.cancelledHandlers.size === 0 || !isEighthEdition(tables.settings)) return undefined;
+  if (tables.cancelledHandlers.size === 0 || !tables.hasBehavior("cancelOnEvents")) return undefined;
   return tables.service(service)?.handlers.get(handler)?.cancelOn;
 }
 

@@ -16,7 +16,7 @@ import {
   type Command,
 } from "@holdfast/protocol";
 
-import { CLEAN_UP_MS, isSeventhEdition } from "../limits.ts";
+import { CLEAN_UP_MS } from "../limits.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
 import { setExtras, type Fold } from "./fold.ts";
 import { notify } from "./journal.ts";
@@ -26,7 +26,7 @@ const CAUSE = "cancel";
 
 export function deliverCancel(fold: Fold, row: Invocation, reason: CancelReason = "request"): void {
   row.cancelledInAttempt = row.attempt;
-  if (isSeventhEdition(fold.tables.settings)) setExtras(row, { cancelledAt: fold.at });
+  if (fold.tables.hasBehavior("cancelTracking")) setExtras(row, { cancelledAt: fold.at });
   countCancel(fold, row);
   const signal = { type: MessageType.Signal, index: CANCEL_SIGNAL, result: { kind: "void" } } as const;
   notify(fold, row, reason === "request" || usesRestateSdk(row) ? signal : { ...signal, reason }, CAUSE);
@@ -34,7 +34,7 @@ export function deliverCancel(fold: Fold, row: Invocation, reason: CancelReason 
 
 /** Call this for each cancel signal that is added to the journal. */
 export function countCancel({ tables }: Fold, row: Invocation): void {
-  if (isSeventhEdition(tables.settings)) setExtras(row, { cancels: (row.extras?.cancels ?? 0) + 1 });
+  if (tables.hasBehavior("cancelTracking")) setExtras(row, { cancels: (row.extras?.cancels ?? 0) + 1 });
 }
 
 /** Returns true if the handler issued a command before it received a cancellation that has already been recorded. */

@@ -1,7 +1,6 @@
 /** Propagates a cancellation to an invocation and to the callees that it is waiting for. */
 import type { CancelReason } from "@holdfast/protocol";
 
-import { isFifthEdition, isSeventhEdition } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
 import type { DirectContext, Task } from "../task-rows.ts";
 import { isPendingCall, isSpared, markCancelled, propagateCancel } from "./call-ownership.ts";
@@ -112,7 +111,9 @@ function cancel(fold: Fold, row: Invocation, { by, reason }: Cause, isRoot: bool
   if (reason !== "request" && row.cancelledInAttempt === 0) setExtras(row, { cancelReason: reason });
   if (isUnreached(row)) {
     // A restart can have callees before its first attempt.
-    const callees = isSeventhEdition(fold.tables.settings) ? propagateCancel(fold.tables, row) : [];
+    const callees = fold.tables.hasBehavior("cancelCalleesOfUnstartedRestart")
+      ? propagateCancel(fold.tables, row)
+      : [];
     completeInvocation(fold, row, cancelledResult(row.extras?.cancelReason ?? "request"));
     return callees;
   }
@@ -122,7 +123,7 @@ function cancel(fold: Fold, row: Invocation, { by, reason }: Cause, isRoot: bool
   const isRepeated =
     !isDeadline &&
     row.cancelledInAttempt > 0 &&
-    isFifthEdition(fold.tables.settings) &&
+    fold.tables.hasBehavior("uninterruptedCleanup") &&
     (row.id === by || !hasGoneOn(fold, row));
   const { settings } = fold.tables;
   const message = isRepeated ? cancelRepeatedMessage(settings) : cancelRequestedMessage(settings);

@@ -2,7 +2,6 @@
 import type { Result } from "@holdfast/protocol";
 
 import { assert } from "../assert.ts";
-import { isEighthEdition, isThirdEdition } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
 import { leaveCancelLists } from "../tables/cancel-lists.ts";
 import { objectKeyOf } from "../tables/tables.ts";
@@ -155,7 +154,11 @@ function leavePromises(
     const promise = object.promises.get(name);
     if (promise === undefined) continue;
     removeWaitersOf(promise.waiters, row.id, completionIds);
-    if (promise.result === undefined && promise.waiters.length === 0 && isThirdEdition(tables.settings))
+    if (
+      promise.result === undefined &&
+      promise.waiters.length === 0 &&
+      tables.hasBehavior("deleteUnusedPromises")
+    )
       object.promises.delete(name);
   }
   if (object.promises.size < size) dropEmptyObject(tables, key, object);
@@ -192,7 +195,7 @@ function retain(fold: Fold, row: Invocation): void {
  * slice. A key must be free at once, so an invocation that has one is not kept.
  */
 function mayBeAwaitedByRestart({ tables }: Fold, { source, target, idempotencyKey }: Invocation): boolean {
-  if (tables.restarts.ids.length === 0 || !isEighthEdition(tables.settings)) return false;
+  if (tables.restarts.ids.length === 0 || !tables.hasBehavior("retainCalleesDuringRestartCopy")) return false;
   return (
     (source.kind === "invocation" || source.kind === "restart") &&
     target.kind !== "run" &&

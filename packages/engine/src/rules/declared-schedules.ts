@@ -4,7 +4,6 @@
  */
 import { activeSchedules } from "@holdfast/protocol";
 
-import { isFifthEdition, isSixthEdition } from "../limits.ts";
 import type { ScheduleRow } from "../schedule-rows.ts";
 import type { Fold } from "./fold.ts";
 import { renameSchedules } from "./renamed-schedules.ts";
@@ -25,10 +24,10 @@ import {
  * restores its history, pause state and overrides.
  */
 export function followDeclaredSchedules(fold: Fold): void {
-  const { schedules, settings } = fold.tables;
+  const { schedules } = fold.tables;
   // Servers before the fifth edition stored the manifests of newer SDKs but ignored their schedules, so a replay must ignore
   // them too.
-  if (!isFifthEdition(settings) || !fold.tables.partitions.isCoordinator) return;
+  if (!fold.tables.hasBehavior("declaredSchedules") || !fold.tables.partitions.isCoordinator) return;
   const active = activeSchedules(Array.from(fold.tables.services.values(), ({ manifest }) => manifest));
   const wanted = new Set(active.map(({ name }) => name));
   renameSchedules(fold, active);
@@ -40,7 +39,8 @@ export function followDeclaredSchedules(fold: Fold): void {
       JSON.stringify(known.declared) !== JSON.stringify(declared)
     ) {
       const row = schedules.edit(name);
-      if (isSixthEdition(settings) && row.ended?.why === "undeclared") endAbsence(row, fold.at);
+      if (fold.tables.hasBehavior("schedulePeriods") && row.ended?.why === "undeclared")
+        endAbsence(row, fold.at);
       changeSettings(fold, row, { declared });
       if (row.ended?.why === "undeclared") planAnew(fold, row);
     }
@@ -52,7 +52,7 @@ export function followDeclaredSchedules(fold: Fold): void {
 }
 
 function undeclare(fold: Fold, row: ScheduleRow): void {
-  if (isSixthEdition(fold.tables.settings)) beginAbsence(row, fold.at);
+  if (fold.tables.hasBehavior("schedulePeriods")) beginAbsence(row, fold.at);
   retireTiming(fold, row, settingsOfSchedule(row));
   row.ended = { why: "undeclared" };
   row.modifiedAt = fold.at;

@@ -8,7 +8,7 @@ import type {
   RetainedEventRow,
   TopicRow,
 } from "../event-rows.ts";
-import { defaultFoldSettings, isEighthEdition } from "../limits.ts";
+import { defaultFoldSettings } from "../limits.ts";
 import { COORDINATOR } from "../placement.ts";
 import { cancelListOf } from "../tables/cancel-lists.ts";
 import {
@@ -32,7 +32,7 @@ const POSTPONED_MS = 1_000;
 const CANCEL_RETENTION_MS = 24 * 3_600_000;
 
 export function handlersCancelledBy(tables: Tables, event: string): readonly Subscriber[] | undefined {
-  return isEighthEdition(tables.settings) ? tables.cancelledHandlers.get(event) : undefined;
+  return tables.hasBehavior("cancelOnEvents") ? tables.cancelledHandlers.get(event) : undefined;
 }
 
 export function editTopic(tables: Tables, key: string): TopicRow {
@@ -150,7 +150,7 @@ export function expireEvent(fold: Fold, key: string): void {
   const { id, position } = event;
   const name = splitTopicKey(key);
   uncountMissed(tables, name.name, { ...event }, true);
-  if (event.isDeleted !== true && isEighthEdition(tables.settings)) markExpired(fold, key, position);
+  if (event.isDeleted !== true && tables.hasBehavior("expiredEventMarkers")) markExpired(fold, key, position);
   const idKey = eventIdKey(name, id);
   if (tables.events.ids.get(idKey) === position) tables.events.ids.delete(idKey);
   tables.events.events.delete(eventKey(topic, topic.first));

@@ -4,7 +4,7 @@
  * An idempotency key or workflow key still expires at `keptUntil`. From then on, the failure is kept only until its key is used
  * again.
  */
-import { FAILURE_RETENTION_MS, isEighthEdition } from "../limits.ts";
+import { FAILURE_RETENTION_MS } from "../limits.ts";
 import type { HandlerSettings, Invocation } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 import { endingReasonOf, hasFailedPermanently } from "./ended-by-request.ts";
@@ -19,7 +19,7 @@ export function journalRetentionOf(
   const isExtended =
     isNeededForRestart(row) &&
     settings.defaultRetentions.includes("journalRetentionMs") &&
-    isEighthEdition(tables.settings);
+    tables.hasBehavior("longerFailureRetention");
   return isExtended ? FAILURE_RETENTION_MS : settings.journalRetentionMs;
 }
 

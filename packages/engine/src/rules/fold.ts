@@ -1,7 +1,6 @@
 /** The context that is passed to every function of the state machine. */
 import type { Effect } from "../effect.ts";
 import type { NewEvent } from "../event-rows.ts";
-import { isSeventhEdition } from "../limits.ts";
 import type { Invocation, InvocationExtras, InvocationStatus } from "../rows.ts";
 import { objectKeyOf, type Tables } from "../tables/tables.ts";
 import { noteBreak } from "./breaks.ts";
@@ -46,7 +45,7 @@ export type Fold = {
 export function enterStatus(fold: Fold, row: Invocation, status: InvocationStatus): void {
   fold.watcher?.entering(row, status);
   if (row.startedAt !== 0) noteBreak(row, status, fold.at);
-  if ((row.status === "running") !== (status === "running") && isSeventhEdition(fold.tables.settings)) {
+  if ((row.status === "running") !== (status === "running") && fold.tables.hasBehavior("backlog")) {
     const backlog = fold.tables.editBacklog();
     backlog.running = Math.max(0, backlog.running + (status === "running" ? 1 : -1));
   }

@@ -18,7 +18,6 @@ import {
 } from "@holdfast/protocol";
 
 import { hashBytes, hashText } from "../hash.ts";
-import { isFifthEdition } from "../limits.ts";
 import type { InheritedCall, Invocation, Target } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 import { keptCommandsOf } from "./inherited-state.ts";
@@ -46,7 +45,8 @@ type Asked = {
  * key identifies a call regardless of its input.
  */
 export function seedIdOf(tables: Tables, { id, target, idempotencyKey, inputHash, sentBy }: Asked): string {
-  if (idempotencyKey === undefined || target.kind === "run" || !isFifthEdition(tables.settings)) return id;
+  if (idempotencyKey === undefined || target.kind === "run" || !tables.hasBehavior("seedFromIdempotencyKey"))
+    return id;
   const service = tables.service(target.service);
   const keepsKeys = tables.deployments.get(service?.deployment ?? "")?.manifest.keepsKeys === true;
   if (!keepsKeys && (sentBy === undefined || service?.usesRestateSdk !== true)) return id;

@@ -1,7 +1,7 @@
 /** Tells an attempt where earlier attempts were interrupted. The SDK derives the outcome of a failed step from this. */
 import type { StartMessage } from "@holdfast/protocol";
 
-import { EVENTS_MAX, isEighthEdition } from "../limits.ts";
+import { EVENTS_MAX } from "../limits.ts";
 import type { Invocation, InvocationEvent } from "../rows.ts";
 import { setExtras, type Fold } from "./fold.ts";
 
@@ -25,7 +25,7 @@ export function addInterruptions(start: StartMessage, row: Readonly<Invocation>)
  * does not show this.
  */
 export function carryOverInterruptions({ tables }: Fold, row: Invocation): void {
-  if (row.extras?.unreachedAttempts === row.attempt || !isEighthEdition(tables.settings)) return;
+  if (row.extras?.unreachedAttempts === row.attempt || !tables.hasBehavior("carryOverInterruptions")) return;
   setExtras(row, { interruptions: { ...interruptionsBefore(row, row.attempt), attempt: row.attempt + 1 } });
 }
 

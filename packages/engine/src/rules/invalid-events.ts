@@ -18,7 +18,6 @@ import {
 } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
-import { isEighthEdition } from "../limits.ts";
 import type { Invocation, InvocationSource } from "../rows.ts";
 import { completeInvocation } from "./completion.ts";
 import { startPosition } from "./event-waits.ts";
@@ -69,7 +68,8 @@ export function failInvalidEvents(
 
 /** Returns no events if anything may depend on their indexes. A restart can inherit the keys of steps from its original. */
 function itemsOf({ tables }: Fold, row: Invocation): readonly Item[] {
-  if (!isEighthEdition(tables.settings) || row.source.kind !== "event" || row.commandCount !== 1) return [];
+  if (!tables.hasBehavior("isolateInvalidEvents") || row.source.kind !== "event" || row.commandCount !== 1)
+    return [];
   const [first, ...rest] = tables.journal(row);
   if (first === undefined || rest.some(({ type }) => type !== MessageType.Signal)) return [];
   const { headers, value } = decodeMessage(MessageType.Input, first.body) as InputCommand;

@@ -8,8 +8,9 @@
  */
 import { isUndoStep, MessageType, type Message } from "@holdfast/protocol";
 
-import { isFifthEdition, type FoldSettings } from "../limits.ts";
+import type { FoldSettings } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
+import { hasBehavior } from "../versions.ts";
 import type { Refusal } from "./fold.ts";
 
 export type JournalLimits = { readonly entries: number; readonly bytes: number };
@@ -42,7 +43,7 @@ function baseLimits(settings: FoldSettings): JournalLimits {
 }
 
 export function cleanupLimits(settings: FoldSettings): JournalLimits {
-  if (!isFifthEdition(settings)) return baseLimits(settings);
+  if (!hasBehavior(settings, "journalMargin")) return baseLimits(settings);
   const { entries, bytes } = withMargin(baseLimits(settings));
   return { entries: 2 * entries, bytes: 2 * bytes };
 }
@@ -79,7 +80,7 @@ export function isUndoing(row: Readonly<Invocation>): boolean {
 
 /** Returns true if the journal exceeds its limits. */
 export function isOverfull(settings: FoldSettings, row: Readonly<Invocation>): boolean {
-  if (!mayBeFull(settings, row) || !isFifthEdition(settings)) return false;
+  if (!mayBeFull(settings, row) || !hasBehavior(settings, "journalMargin")) return false;
   const { entries, bytes } = limitsOf(settings, row);
   return row.journalLength > entries || row.journalBytes > bytes;
 }
@@ -90,6 +91,6 @@ export function journalTooLong(settings: FoldSettings, row: Readonly<Invocation>
   const message =
     row.journalLength >= journalEntriesMax
       ? `The journal has ${row.journalLength} entries; the limit journalEntriesMax is ${journalEntriesMax}`
-      : `The journal ${bytes > 0 || !isFifthEdition(settings) ? "would have" : "has"} ${row.journalBytes + bytes} bytes; the limit journalBytesMax is ${journalBytesMax}`;
+      : `The journal ${bytes > 0 || !hasBehavior(settings, "journalMargin") ? "would have" : "has"} ${row.journalBytes + bytes} bytes; the limit journalBytesMax is ${journalBytesMax}`;
   return { code: "journal-too-long", message };
 }

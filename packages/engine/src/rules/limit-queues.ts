@@ -16,7 +16,7 @@
 import { PRIORITY_STEP_MS } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
-import { isSeventhEdition, isSixthEdition, RESUME_STREAK_MAX } from "../limits.ts";
+import { RESUME_STREAK_MAX } from "../limits.ts";
 import type { BucketRow, Claim, Invocation, Places } from "../rows.ts";
 import { nextOccupied } from "../tables/inbox-gaps.ts";
 import { bucketInbox, inboxKey, type Tables } from "../tables/tables.ts";
@@ -111,7 +111,7 @@ function update(tables: Tables, lowest: string, waiting: number, served?: Readon
   let turn = OWN_LINES;
   let waits = linesOf(own).length > 0;
   if (!waits || served?.attempt === 0) own.resumeStreak = 0;
-  else if (hadTurn && isSixthEdition(tables.settings)) own.resumeStreak += 1;
+  else if (hadTurn && tables.hasBehavior("newCallsShareQueue")) own.resumeStreak += 1;
   let isTurnOver = hadTurn;
   for (const bucket of pathTo(lowest).reverse()) {
     const row = editBucket(tables, bucket);
@@ -151,7 +151,7 @@ export function makeClaim(tables: Tables, row: Invocation, parked: string): void
   tables.buckets.edit(parked).isParked = true;
   update(tables, placeOf(row).bucket, 0, row);
   const bucket = must(scopeBucketOf(row.target), "scope of a claim");
-  const version = isSeventhEdition(tables.settings) ? { rulesVersion: tables.limits.version } : {};
+  const version = tables.hasBehavior("slicedRuleChanges") ? { rulesVersion: tables.limits.version } : {};
   setExtras(row, { claim: { parked, bucket, seq: enter(tables, bucket, CLAIMS, row.id), ...version } });
   update(tables, bucket, 1);
 }

@@ -7,7 +7,6 @@
  *
  * Invariant: a draining bucket has exactly one "limits" timer, and a bucket with a sweep has exactly one "limit-sweep" timer.
  */
-import { isSeventhEdition } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
 import { HANDLERS_BUCKET, type Tables } from "../tables/tables.ts";
 import type { Fold } from "./fold.ts";
@@ -90,13 +89,15 @@ function awaitsMove(tables: Tables, row: Readonly<Invocation>, handlerBucket: st
 
 /** Returns true if the current rules assign a queued invocation to a different queue. */
 export function isMisplaced(tables: Tables, { target, extras }: Readonly<Invocation>): boolean {
-  return isSeventhEdition(tables.settings) && handlerBucketOf(tables, target) !== extras?.handlerBucket;
+  return tables.hasBehavior("slicedRuleChanges") && handlerBucketOf(tables, target) !== extras?.handlerBucket;
 }
 
 /** Returns true if the invocation has a claim that was made under earlier rules. */
 export function hasOutdatedClaim(tables: Tables, { extras }: Readonly<Invocation>): boolean {
   const claim = extras?.claim;
   return (
-    claim !== undefined && isSeventhEdition(tables.settings) && claim.rulesVersion !== tables.limits.version
+    claim !== undefined &&
+    tables.hasBehavior("slicedRuleChanges") &&
+    claim.rulesVersion !== tables.limits.version
   );
 }

@@ -6,7 +6,7 @@
  * to check the buckets that have just opened.
  */
 import { assert } from "../assert.ts";
-import { isSixthEdition, SKIPS_PER_UNIT } from "../limits.ts";
+import { SKIPS_PER_UNIT } from "../limits.ts";
 import type { Claim, Invocation } from "../rows.ts";
 import { timerDue, type Tables } from "../tables/tables.ts";
 import { runAttempt } from "./attempt-start.ts";
@@ -135,7 +135,7 @@ export function releaseSlot(fold: Fold, row: Invocation): void {
   // Before the sixth edition, leaving a scope's queue used up the scope's round-robin turn, so repeated cancellations
   // starved the scope's other calls.
   const costsTurn =
-    !isSixthEdition(fold.tables.settings) &&
+    !fold.tables.hasBehavior("leavingKeepsRoundRobinPosition") &&
     row.extras?.handlerBucket === undefined &&
     row.extras?.expiry === undefined;
   if (isQueued) leave(fold, row, costsTurn, opened);

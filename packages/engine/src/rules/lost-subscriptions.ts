@@ -3,7 +3,6 @@
  * had a subscriber is not counted, because it may be meant only for waits.
  */
 import type { EventLogRow, LostSubscription, RetainedEventRow } from "../event-rows.ts";
-import { isEighthEdition } from "../limits.ts";
 import type { Tables } from "../tables/tables.ts";
 import type { Fold } from "./fold.ts";
 
@@ -17,7 +16,7 @@ export function recipientName({ service, handler }: { service: string; handler: 
 
 /** Call after the registered services have changed. */
 export function followSubscribers(tables: Tables, before: Tables["subscribers"]): void {
-  if (!isEighthEdition(tables.settings) || !tables.partitions.isCoordinator) return;
+  if (!tables.hasBehavior("missedEventTracking") || !tables.partitions.isCoordinator) return;
   const lost = [...before].filter(([name]) => !tables.subscribers.has(name));
   if (lost.length === 0 && tables.events.log.lostSubscriptions === undefined) return;
   const log = tables.events.editLog();

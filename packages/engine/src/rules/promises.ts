@@ -1,7 +1,6 @@
 /** Implements durable promises. Each workflow has its own set of named promises, and each promise can be settled only once. */
 import type { Failure, Result } from "@holdfast/protocol";
 
-import { isThirdEdition } from "../limits.ts";
 import type { Invocation, PromiseRow, Target } from "../rows.ts";
 import { objectKeyOf, type ObjectName, type Tables } from "../tables/tables.ts";
 import type { Task } from "../task-rows.ts";
@@ -35,7 +34,7 @@ export function runOf(tables: Tables, workflow: ObjectName): Readonly<Invocation
 /** True if open promises can no longer be settled, because the workflow has completed. */
 function isClosed({ tables }: Fold, workflow: ObjectName): boolean {
   const run = runOf(tables, workflow);
-  return run?.status === "completed" && (hasBegun(tables, run) || !isThirdEdition(tables.settings));
+  return run?.status === "completed" && (hasBegun(tables, run) || !tables.hasBehavior("earlyPromises"));
 }
 
 function editPromise(tables: Tables, promise: PromiseName): PromiseRow {
@@ -65,7 +64,7 @@ export function settlePromise(
   row.result = result;
   row.settledAt = fold.at;
   notifyWaiters(fold, [[promise.name, row]], result);
-  if (isThirdEdition(fold.tables.settings)) limitUnclaimed(fold, promise);
+  if (fold.tables.hasBehavior("earlyPromises")) limitUnclaimed(fold, promise);
   return { kind: "settled" };
 }
 

@@ -2,7 +2,7 @@
  * Counts the outcomes of invocations for the release that runs them. The counts are part of the state machine, so they are exact after
  * a crash or failover, and they outlive the invocations' retention. The server derives a release's health from them.
  */
-import { isSixthEdition, OPENING_SUCCESSES, RELEASE_HANDLERS_MAX } from "../limits.ts";
+import { OPENING_SUCCESSES, RELEASE_HANDLERS_MAX } from "../limits.ts";
 import type { HandlerOutcomes } from "../release-rows.ts";
 import type { Invocation } from "../rows.ts";
 import { releaseHistoryKey } from "../tables/tables.ts";
@@ -79,7 +79,7 @@ function outcomesOf(
   { deployment, target: { service, handler } }: Readonly<Invocation>,
 ): { readonly release: number; readonly outcomes: HandlerOutcomes } | undefined {
   const key = releaseHistoryKey(service);
-  if (!isSixthEdition(tables.settings) || tables.releases.get(key) === undefined) return undefined;
+  if (!tables.hasBehavior("releaseHistory") || tables.releases.get(key) === undefined) return undefined;
   const release = releaseOn(tables.releases.edit(key), deployment);
   if (release === undefined) return undefined;
   let outcomes = release.handlers.find((each) => each.handler === handler);

@@ -4,7 +4,7 @@
  */
 import type { EndpointManifest, ReleaseCause } from "@holdfast/protocol";
 
-import { isEighthEdition, isSixthEdition, RELEASE_CHANGES_MAX, RELEASES_MAX } from "../limits.ts";
+import { RELEASE_CHANGES_MAX, RELEASES_MAX } from "../limits.ts";
 import type { ReleaseHistoryRow, StoredRelease } from "../release-rows.ts";
 import type { DeploymentRow } from "../rows.ts";
 import { releaseHistoryKey, type Tables } from "../tables/tables.ts";
@@ -81,9 +81,9 @@ export function reportsOtherRelease(
 /** Updates the release histories after a deployment change. Call this after `tables.refreshServices()`. */
 export function recordReleases(fold: Fold, change: DeploymentChange): void {
   const { tables } = fold;
-  if (!isSixthEdition(tables.settings)) return;
+  if (!tables.hasBehavior("releaseHistory")) return;
   const { before, after, label, checksCalls, isReplaced = false } = change;
-  const comparesSinceNames = !isEighthEdition(tables.settings);
+  const comparesSinceNames = !tables.hasBehavior("registrationIgnoresSinceNames");
   const isOtherCode =
     isReplaced ||
     before === undefined ||
@@ -130,7 +130,7 @@ export function recordReleases(fold: Fold, change: DeploymentChange): void {
  * order in which the deployments last became current. The only known time is each deployment's first registration.
  */
 export function reconstructReleases({ tables }: Fold): void {
-  if (!isSixthEdition(tables.settings)) return;
+  if (!tables.hasBehavior("releaseHistory")) return;
   const deployments = [...tables.deployments.loaded()].flatMap(([, row]) => row ?? []);
   for (const service of tables.services.keys()) {
     if (releaseHistory(tables, service) !== undefined) continue;

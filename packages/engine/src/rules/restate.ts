@@ -5,7 +5,7 @@
 import { isRestateEndpoint } from "@holdfast/protocol";
 
 import type { Outcome } from "../effect.ts";
-import { isThirdEdition, RESTATE_VERSION_FIRST_MAX, type FoldSettings, isSecondEdition } from "../limits.ts";
+import { RESTATE_VERSION_FIRST_MAX, type FoldSettings } from "../limits.ts";
 import type { Invocation, Target } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 import type { Fold } from "./fold.ts";
@@ -76,7 +76,7 @@ export function refuseUnseeded(id: string, restateVersion: number): Outcome | un
  * such as a new timestamp.
  */
 export function isStrict({ tables }: Fold, { service }: Target): boolean {
-  return tables.service(service)?.usesRestateSdk !== true || !isSecondEdition(tables.settings);
+  return tables.service(service)?.usesRestateSdk !== true || !tables.hasBehavior("restateKeyIgnoresInput");
 }
 
 /**
@@ -84,7 +84,7 @@ export function isStrict({ tables }: Fold, { service }: Target): boolean {
  * handlers do not expect it to fail.
  */
 export function maySettleLate({ tables }: Fold, row: Readonly<Invocation>): boolean {
-  return usesRestateSdk(row) && isSecondEdition(tables.settings);
+  return usesRestateSdk(row) && tables.hasBehavior("restateLatePromises");
 }
 
 /**
@@ -92,7 +92,7 @@ export function maySettleLate({ tables }: Fold, row: Readonly<Invocation>): bool
  * them, unless the application handles that itself.
  */
 export function cancelsCallees({ tables }: Fold, row: Readonly<Invocation>): boolean {
-  if (isThirdEdition(tables.settings)) return usesRestateSdk(row);
+  if (tables.hasBehavior("cancelFollowsAttemptProtocol")) return usesRestateSdk(row);
   const deployment = row.deployment === undefined ? undefined : tables.deployments.get(row.deployment);
   return deployment !== undefined && isRestateEndpoint(deployment.manifest);
 }

@@ -2,7 +2,7 @@
 import { comparableNumber, isExactNumber } from "@holdfast/protocol";
 
 import { hashText } from "../hash.ts";
-import { isSixthEdition, SCHEDULE_PERIODS_MAX } from "../limits.ts";
+import { SCHEDULE_PERIODS_MAX } from "../limits.ts";
 import type { CoveredPeriod, ScheduleProfile, ScheduleRow } from "../schedule-rows.ts";
 import { byCodeUnit } from "../tables/key-order.ts";
 import type { Fold } from "./fold.ts";
@@ -31,9 +31,9 @@ export function profileOf(row: Readonly<ScheduleRow>, now: number): ScheduleProf
 
 /** Deletes a schedule, and keeps what a later backfill needs to know about its runs. */
 export function deleteSchedule(fold: Fold, row: Readonly<ScheduleRow>): void {
-  const { schedules, settings } = fold.tables;
+  const { schedules } = fold.tables;
   if (row.timer !== "") clearTimer(fold, row.timer);
-  const period = isSixthEdition(settings) ? periodOfAllRuns(row, fold.at) : undefined;
+  const period = fold.tables.hasBehavior("schedulePeriods") ? periodOfAllRuns(row, fold.at) : undefined;
   if (period !== undefined) {
     schedules.rememberDeleted(row.name, period);
     schedules.keepProfile(deletedProfile(row, period, fold.at));

@@ -7,7 +7,6 @@
  */
 import { shortText, type ScheduleSettings } from "@holdfast/protocol";
 
-import { isSixthEdition } from "../limits.ts";
 import { COORDINATOR } from "../placement.ts";
 import type { Invocation } from "../rows.ts";
 import type {
@@ -96,7 +95,7 @@ export function changeSettings(
  * outcome. The state machine cannot compute occurrence times, so it keeps the timing until the server has listed them.
  */
 export function retireTiming(fold: Fold, row: ScheduleRow, timing: ScheduleTiming): void {
-  if (!isSixthEdition(fold.tables.settings) || row.ended !== undefined) return;
+  if (!fold.tables.hasBehavior("keepDueOccurrences") || row.ended !== undefined) return;
   if (row.next !== undefined && row.next.due > fold.at) return;
   // Drop the remaining jitter, because waiting for it would delay the occurrences of the new timing.
   if (row.next !== undefined) row.next = { due: row.next.due, at: Math.min(row.next.at, fold.at) };
@@ -233,7 +232,7 @@ export function applyRunReport(fold: Fold, name: string, id: string, report: Run
 }
 
 export function noteStarted(fold: Fold, row: ScheduleRow, run: ScheduleRun): void {
-  if (isSixthEdition(fold.tables.settings)) coverRun(row, run, fold.at);
+  if (fold.tables.hasBehavior("schedulePeriods")) coverRun(row, run, fold.at);
   countTimes(fold, row, "ran");
   const entry = fold.tables.schedules.editEntry(row, run.entry);
   if (entry !== undefined) Object.assign(entry, { at: fold.at, outcome: "ran", id: run.id });

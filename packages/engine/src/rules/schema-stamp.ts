@@ -5,7 +5,6 @@
  */
 import type { SchemaFingerprints, StartMessage } from "@holdfast/protocol";
 
-import { isFifthEdition } from "../limits.ts";
 import { IN_PROCESS_SCHEME, type JournalEntry, type Target } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 
@@ -21,7 +20,7 @@ export function newestSchemaStamp(tables: Tables, target: Target): string {
  * entry.
  */
 export function tellOfSchemas(tables: Tables, start: StartMessage, { cause: stamp }: JournalEntry): void {
-  if (!isFifthEdition(tables.settings)) return;
+  if (!tables.hasBehavior("schemaStamps")) return;
   start.takesSchemaNotes = true;
   const fingerprints = tables.deployments
     .get(start.deployment)
@@ -35,7 +34,7 @@ export function tellOfSchemas(tables: Tables, start: StartMessage, { cause: stam
 
 /** Returns the fields that `tellOfSchemas` adds when the code was replaced. */
 export function schemasForOtherCode(tables: Tables, stamp: string): Partial<StartMessage> {
-  if (!isFifthEdition(tables.settings)) return {};
+  if (!tables.hasBehavior("schemaStamps")) return {};
   const [input = "", promises = ""] = stamp.split(" ");
   return { takesSchemaNotes: true, acceptedBy: { input, promises }, isCodeReplaced: true };
 }
@@ -46,7 +45,7 @@ function stampOf(
   { service }: Pick<Target, "service">,
   fingerprints: SchemaFingerprints | undefined,
 ): string {
-  if (fingerprints === undefined || !isFifthEdition(tables.settings)) return "";
+  if (fingerprints === undefined || !tables.hasBehavior("schemaStamps")) return "";
   const row = tables.deployments.get(deployment ?? "");
   // In-process handlers can have different code after every start, even with the same manifest.
   const start = row?.url.startsWith(IN_PROCESS_SCHEME) === true ? tables.meta.epoch : 0;

@@ -6,14 +6,17 @@
  * Timers are rows, so an unfinished operation survives a crash. The server learns of a timer only when its record is
  * durable, so other records are applied between any two slices.
  */
-import { isSeventhEdition, type FoldSettings } from "../limits.ts";
+import type { FoldSettings } from "../limits.ts";
 import { SLICE_KINDS, type SliceKind, type TimerRow } from "../rows.ts";
+import { hasBehavior } from "../versions.ts";
 import type { Fold } from "./fold.ts";
 import { setTimer } from "./timers.ts";
 
 /** Returns the budget of one record. Earlier editions finish every operation in the record that starts it. */
 export function budgetOf(settings: FoldSettings): number {
-  return isSeventhEdition(settings) ? Math.max(1, settings.sliceSize) : Number.POSITIVE_INFINITY;
+  return hasBehavior(settings, "slicedOperations")
+    ? Math.max(1, settings.sliceSize)
+    : Number.POSITIVE_INFINITY;
 }
 
 /** Takes one unit from the record's budget. Returns false if the budget is exhausted. */

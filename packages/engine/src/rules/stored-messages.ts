@@ -4,7 +4,8 @@
  */
 import { FLOW_FAULT_MESSAGES, formatDuration, type FlowFault } from "@holdfast/protocol";
 
-import { isSixthEdition, KEY_LENGTH_MAX, type FoldSettings } from "../limits.ts";
+import { KEY_LENGTH_MAX, type FoldSettings } from "../limits.ts";
+import { hasBehavior } from "../versions.ts";
 
 const EARLIER_RULE = 'takes 1 to 36 characters of a-z, A-Z, 0-9, "_", "." and "-"';
 const EARLIER_FLOW_FAULT_MESSAGES: Readonly<Record<FlowFault, string>> = {
@@ -15,60 +16,62 @@ const EARLIER_FLOW_FAULT_MESSAGES: Readonly<Record<FlowFault, string>> = {
 };
 
 export function invalidFlowMessage(settings: FoldSettings, fault: FlowFault): string {
-  return isSixthEdition(settings) ? FLOW_FAULT_MESSAGES[fault] : EARLIER_FLOW_FAULT_MESSAGES[fault];
+  return hasBehavior(settings, "rewordedMessages")
+    ? FLOW_FAULT_MESSAGES[fault]
+    : EARLIER_FLOW_FAULT_MESSAGES[fault];
 }
 
 export function droppedMessage(settings: FoldSettings, activeId: string): string {
-  return isSixthEdition(settings)
+  return hasBehavior(settings, "rewordedMessages")
     ? `Dropped: invocation ${activeId} in the same group is still in flight`
     : `Dropped: ${activeId} of its group has not ended`;
 }
 
 export function expiredMessage(settings: FoldSettings, expireAfterMs: number): string {
   const within = expireAfterMs === 0 ? undefined : `within ${formatDuration(expireAfterMs)}`;
-  return isSixthEdition(settings)
+  return hasBehavior(settings, "rewordedMessages")
     ? `Expired: the call could not start ${within ?? "immediately"}`
     : `Expired: it could not begin ${within ?? "at once"}`;
 }
 
 export function keyTooLongMessage(settings: FoldSettings, length: number): string {
-  return isSixthEdition(settings)
+  return hasBehavior(settings, "rewordedMessages")
     ? `A key has ${length} characters, but the limit is ${KEY_LENGTH_MAX}. Use a hash of the key instead`
     : `A key has ${length} characters, and at most ${KEY_LENGTH_MAX} are taken. Use its hash`;
 }
 
 /** `object` has the form SERVICE/KEY. */
 export function inboxFullMessage(settings: FoldSettings, object: string, waiting: number): string {
-  return isSixthEdition(settings)
+  return hasBehavior(settings, "rewordedMessages")
     ? `${waiting} invocations are already waiting for ${object}; the limit inboxMax is ${settings.inboxMax}`
     : `${waiting} invocations already wait for ${object}; the limit inboxMax is ${settings.inboxMax}`;
 }
 
 /** `object` has the form SERVICE/KEY. */
 export function notWorkflowMessage(settings: FoldSettings, object: string): string {
-  return isSixthEdition(settings)
+  return hasBehavior(settings, "rewordedMessages")
     ? `Only workflows have durable promises, and ${object} is not a workflow`
     : `Durable promises belong to workflows; ${object} is none`;
 }
 
 export function notScheduledMessage(settings: FoldSettings, id: string, status: string): string {
-  return isSixthEdition(settings)
+  return hasBehavior(settings, "rewordedMessages")
     ? `The invocation ${id} is ${status}. Only a scheduled invocation can be rescheduled`
     : `The invocation ${id} is ${status}: only one that is scheduled can be moved`;
 }
 
 export function needlessSuspensionMessage(settings: FoldSettings): string {
-  return isSixthEdition(settings)
+  return hasBehavior(settings, "rewordedMessages")
     ? "The handler suspended to wait for a result that it had already received or had never requested"
     : "The handler suspended for what its journal held from the beginning, or for what it never asked for";
 }
 
 export function cancelRequestedMessage(settings: FoldSettings): string {
-  return isSixthEdition(settings) ? "Cancellation was requested" : "Cancel was requested";
+  return hasBehavior(settings, "rewordedMessages") ? "Cancellation was requested" : "Cancel was requested";
 }
 
 export function cancelRepeatedMessage(settings: FoldSettings): string {
-  return isSixthEdition(settings)
+  return hasBehavior(settings, "rewordedMessages")
     ? "Cancellation was requested again. The cleanup continues unless you kill the invocation"
     : "Cancel was requested again, which does not interrupt the clean-up. A kill does";
 }

@@ -16,12 +16,7 @@ import {
 } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
-import {
-  defaultFoldSettings,
-  isEighthEdition,
-  STREAM_WRITERS_MAX,
-  STREAMS_PER_INVOCATION_MAX,
-} from "../limits.ts";
+import { defaultFoldSettings, STREAM_WRITERS_MAX, STREAMS_PER_INVOCATION_MAX } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
 import type { ExecutionEnd, SequenceEntry, StreamRow, WrittenStream } from "../sequence-rows.ts";
 import { firstOffset, isStreamKey, streamKey } from "../tables/sequence-tables.ts";
@@ -89,7 +84,8 @@ export function appendItems(
   if (step !== 0 && !executions.has(step)) executions.set(step, stream.next + 1);
   setLimits(fold, stream, write);
   if (write.keepFailed === false) delete stream.keepFailed;
-  else if (write.keepFailed === true && isEighthEdition(fold.tables.settings)) stream.keepFailed = true;
+  else if (write.keepFailed === true && fold.tables.hasBehavior("streamsKeepFailedItems"))
+    stream.keepFailed = true;
   const tag = executions.get(step) ?? 0;
   for (const value of write.items) append(fold, stream, { kind: "item", writer, tag, value });
   finishAppending(fold, key, stream);

@@ -1,7 +1,6 @@
 /** Creates invocations for calls from clients and handlers. */
 import { flowFault, flowOf, type FlowControl } from "@holdfast/protocol";
 
-import { isEighthEdition, isSecondEdition, isFifthEdition } from "../limits.ts";
 import type { Invocation, Target } from "../rows.ts";
 import { objectKeyOf, type ObjectName, type Tables } from "../tables/tables.ts";
 import { begin } from "./admission.ts";
@@ -72,7 +71,7 @@ export function resolveTarget(
 export function isBadKey({ tables }: Fold, { code }: Refusal): boolean {
   return (
     ["key-missing", "idempotency-key-invalid", "limit-exceeded"].includes(code) &&
-    isFifthEdition(tables.settings)
+    tables.hasBehavior("callKeyValidation")
   );
 }
 
@@ -126,8 +125,8 @@ export function isKeyFree(tables: Tables, row: Readonly<Invocation>): boolean {
   if (hasReleasedKey(tables, row)) return true;
   if (row.extras?.isReplaced === true) return false;
   // A restart does the work of the original, so a call that reused the key would repeat that work.
-  if (isEighthEdition(tables.settings) && restartOf(row) !== undefined) return false;
-  return row.status === "completed" && !hasBegun(tables, row) && isSecondEdition(tables.settings);
+  if (tables.hasBehavior("restartHoldsKey") && restartOf(row) !== undefined) return false;
+  return row.status === "completed" && !hasBegun(tables, row) && tables.hasBehavior("unstartedCallFreesKey");
 }
 
 /** Call before a promise is settled. Once a failed run has released its key, the promise belongs to the next run. */

@@ -5,9 +5,9 @@
  *
  * Invariant: if a workflow has such promises but no run, a timer is set for the earliest expiry.
  */
-import { isFifthEdition, isSixthEdition, isThirdEdition } from "../limits.ts";
 import type { Invocation, ObjectRow, PromiseRow } from "../rows.ts";
 import { objectKeyOf, splitObjectKey, type ObjectName, type Tables } from "../tables/tables.ts";
+import { hasBehavior } from "../versions.ts";
 import type { Fold } from "./fold.ts";
 import { clearLists } from "./lists.ts";
 import { dropEmptyObject, editObject } from "./locks.ts";
@@ -29,7 +29,7 @@ export function hasBegun({ settings }: Tables, row: Readonly<Invocation>): boole
   // only the Input and Output commands. Once the journal is removed, the two cases are indistinguishable, so the key remains
   // in use.
   const isRefused = row.commandCount === 2 && isInputRefusal(row.result, row.restateVersion !== 0);
-  return row.attempt > 0 && !(isRefused && isFifthEdition(settings));
+  return row.attempt > 0 && !(isRefused && hasBehavior(settings, "rejectedInputFreesKey"));
 }
 
 /** True if a promise was settled and the workflow has not been called. */
@@ -71,7 +71,7 @@ export function forgetWorkflow(fold: Fold, run: Readonly<Invocation>): void {
   // use.
   const isObject =
     known.holder !== undefined || fold.tables.service(run.target.service)?.manifest.kind === "object";
-  if (isObject && isSixthEdition(fold.tables.settings)) {
+  if (isObject && fold.tables.hasBehavior("runRemovalPreservesObject")) {
     const object = fold.tables.objects.edit(key);
     object.runId = undefined;
     object.promises.clear();
@@ -79,7 +79,7 @@ export function forgetWorkflow(fold: Fold, run: Readonly<Invocation>): void {
   }
   if (known.lists !== undefined) clearLists(fold, fold.tables.objects.edit(key));
   fold.tables.objects.delete(key);
-  if (hasBegun(fold.tables, run) || !isThirdEdition(fold.tables.settings)) return;
+  if (hasBegun(fold.tables, run) || !fold.tables.hasBehavior("earlyPromises")) return;
   const settled = [...known.promises].filter(([, promise]) => isSettled(promise));
   if (settled.length === 0) return;
   const object = editObject(fold.tables, run.target);

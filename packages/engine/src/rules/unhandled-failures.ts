@@ -2,7 +2,6 @@
  * Marks the permanent failures that no calling handler received, so that the server can list them for operators. Among an
  * invocation and its restarts, only the one that failed last has the mark. A successful restart removes it.
  */
-import { isEighthEdition } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
 import { hasFailedPermanently } from "./ended-by-request.ts";
 import { setExtras, type Fold } from "./fold.ts";
@@ -11,7 +10,7 @@ import { restartOf } from "./identity.ts";
 /** Call when the invocation has its result. `hasCaller` is true if a handler's call receives that result. */
 export function markUnhandledFailure({ tables }: Fold, row: Invocation, hasCaller: boolean): void {
   const isFailure = row.result?.kind === "failure";
-  if ((!isFailure && row.source.kind !== "restart") || !isEighthEdition(tables.settings)) return;
+  if ((!isFailure && row.source.kind !== "restart") || !tables.hasBehavior("unhandledFailureMarkers")) return;
   if (isFailure && !hasFailedPermanently(row)) return;
   if (isFailure && !hasCaller) setExtras(row, { isUnhandledFailure: true });
   // A restart that was cancelled has left the mark on its original.

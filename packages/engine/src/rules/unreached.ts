@@ -3,7 +3,6 @@
  * on another deployment, and it has nothing to clean up. One attempt with any other ending, including an engine crash, ends
  * this state permanently.
  */
-import { isEighthEdition } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 import { pin } from "./attempt-start.ts";
@@ -21,13 +20,14 @@ export function isUnreached({ attempt, extras }: Readonly<Invocation>): boolean 
 /** Records that the current attempt did not reach a handler. A restart that kept commands continues work that has run. */
 export function countUnreached({ tables }: Fold, row: Invocation): void {
   const isConsecutive = row.attempt === (row.extras?.unreachedAttempts ?? 0) + 1;
-  if (isConsecutive && row.commandCount === 1 && isEighthEdition(tables.settings))
+  if (isConsecutive && row.commandCount === 1 && tables.hasBehavior("unreachedAttempts"))
     setExtras(row, { unreachedAttempts: row.attempt });
 }
 
 /** Call this when a request names the invocation's deployment. The invocation then stays there. */
 export function keepRequestedDeployment({ tables }: Fold, row: Invocation): void {
-  if (isUnreached(row) && isEighthEdition(tables.settings)) setExtras(row, { hasRequestedDeployment: true });
+  if (isUnreached(row) && tables.hasBehavior("unreachedAttempts"))
+    setExtras(row, { hasRequestedDeployment: true });
 }
 
 /** Returns the service's current deployment if an invocation that has had attempts is still free to start there. */

@@ -3,7 +3,6 @@
  * slices, a waiter can outlive its operation until a `leave` task has run, and an operation can outlive its waiter until the
  * result has been delivered. `currentWaiters` and `awaitedBy` exclude both, because their ids may have been reused.
  */
-import { isSeventhEdition } from "../limits.ts";
 import type { Invocation, Waiter } from "../rows.ts";
 import { objectKeyOf, type Tables } from "../tables/tables.ts";
 import type { NewWait, Task } from "../task-rows.ts";
@@ -23,7 +22,7 @@ export function addWaiter(tables: Tables, target: string, waiter: Waiter): void 
   const row = tables.invocations.edit(target);
   row.waiters.push(waiter);
   if (row.status !== "scheduled" || row.target.kind !== "exclusive") return;
-  if (row.extras?.isAwaitedDelay === true || !isSeventhEdition(tables.settings)) return;
+  if (row.extras?.isAwaitedDelay === true || !tables.hasBehavior("countAwaitedDelays")) return;
   setExtras(row, { isAwaitedDelay: true });
   tables.deadlocks.countAwaitedDelay(objectKeyOf(row.target), 1);
 }

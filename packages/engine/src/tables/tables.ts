@@ -55,6 +55,7 @@ import type {
   Target,
   TimerRow,
 } from "../rows.ts";
+import { hasBehavior, type Behavior } from "../versions.ts";
 import { DeadlockTables } from "./deadlock-tables.ts";
 import { EventTables } from "./event-tables.ts";
 import { resolveSettings } from "./handler-settings.ts";
@@ -275,6 +276,10 @@ export class Tables {
 
   get settings(): FoldSettings {
     return this.#settings;
+  }
+
+  hasBehavior(name: Behavior): boolean {
+    return hasBehavior(this.settings, name);
   }
 
   setSettings(settings: FoldSettings): void {

@@ -13,6 +13,7 @@ import {
   Tables,
   type LinkEnds,
 } from "@holdfast/engine";
+import { SHARED_LOG_EDITION } from "@holdfast/engine/versions";
 import { reasonOf } from "@holdfast/protocol";
 import { type EntryStore, LogMovedError, readMarker, SharedLog } from "@holdfast/storage/shared";
 
@@ -23,7 +24,6 @@ import {
   type CheckpointStorage,
 } from "../cluster/checkpoint-storage.ts";
 import { openReplica, replicaDirectory } from "../cluster/replica.ts";
-import { EDITION } from "../server/cluster-server.ts";
 import type { Config, LoadedConfig } from "../server/config.ts";
 import { invalid } from "../server/log-copy.ts";
 import { partitionConfig } from "../server/partition-config.ts";
@@ -84,7 +84,7 @@ async function replay(
   onNotice: (message: string) => void,
   opened: AsyncDisposableStack,
 ): Promise<{ readonly tables: Tables; readonly tail: number }> {
-  const log = await SharedLog.open({ store: entries, writer: "rehearsal", edition: EDITION });
+  const log = await SharedLog.open({ store: entries, writer: "rehearsal", edition: SHARED_LOG_EDITION });
   if (log.end.kind === "moved") throw new LogMovedError(`The log has moved to ${log.end.writer}`);
   if (log.tail() === 0) throw invalid("The shared log at this address is empty");
   const directory = mkdtempSync(join(tmpdir(), "holdfast-rehearsal-"));

@@ -3,6 +3,7 @@
  * forwards requests to the leader.
  */
 
+import { SHARED_LOG_EDITION } from "@holdfast/engine/versions";
 import { HoldfastError, type ClusterInfo } from "@holdfast/protocol";
 import { type EntryStore, SharedLog } from "@holdfast/storage/shared";
 
@@ -71,11 +72,6 @@ import { samplesOfServer, serveSamples } from "./sibling-samples.ts";
 import { openTls, type ListenerTls } from "./tls-settings.ts";
 import { spanExporterOf } from "./tracing-settings.ts";
 
-/**
- * The highest record edition that this program supports. Increase it whenever an older program would derive different tables
- * from the same records.
- */
-export const EDITION = 5;
 /** How often a server records how far it has read the log. */
 const NOTE_MS = 1_000;
 /** How long a starting server waits to learn who the leader is. */
@@ -276,7 +272,7 @@ class ClusterServer implements ClusterAccess {
         SharedLog.open({
           store: entries,
           writer: writerOf(node),
-          edition: EDITION,
+          edition: SHARED_LOG_EDITION,
           trimMax: () => this.#checkpoints.trimMax,
         }),
       openStandby: (shared) => this.#openStandby(shared),

@@ -11,6 +11,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import type { Placement } from "@holdfast/engine";
+import { SHARED_LOG_EDITION } from "@holdfast/engine/versions";
 import { HoldfastError, shownAddress } from "@holdfast/protocol";
 import type { CheckpointStore, PartitionLog } from "@holdfast/storage";
 import { beginLog, forgetMoved, hasMoved as isMarkedMoved, noteMoved } from "@holdfast/storage/backup";
@@ -25,7 +26,6 @@ import { openReplica, replicaDirectory } from "../cluster/replica.ts";
 import { Engine } from "../engine/engine.ts";
 import { identityKeyPath } from "../invoker/identity-key.ts";
 import { LOG_MARK_KEY } from "../partition/checkpointer.ts";
-import { EDITION } from "./cluster-server.ts";
 import { openEntries, reporting } from "./shared-log-system.ts";
 import { IDENTITY } from "./shared-partitions.ts";
 
@@ -139,7 +139,11 @@ export async function copyLogToDirectory({
   new NodeDisk().makeDirectory(directory);
   const lock = await lockDirectory(directory);
   opened.defer(() => lock.release());
-  const log = await SharedLog.open({ store: entries, writer: `copy ${directory}`, edition: EDITION });
+  const log = await SharedLog.open({
+    store: entries,
+    writer: `copy ${directory}`,
+    edition: SHARED_LOG_EDITION,
+  });
   if (log.tail() < log.head()) throw invalid("No log exists at this address");
   // A second copy would repeat the work that was in flight. The path alone could be that of another machine.
   const claim = join(directory, CLAIM_FILE);

@@ -4,13 +4,13 @@ import { join } from "node:path";
 import { it } from "node:test";
 
 import { evenLayout } from "@holdfast/engine";
+import { SHARED_LOG_EDITION } from "@holdfast/engine/versions";
 import { object } from "@holdfast/sdk";
 import { hasMoved, noteMoved, replaceStore } from "@holdfast/storage/backup";
 import { createLayout, partitionDirectory } from "@holdfast/storage/data-directory";
 import { EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { EDITION } from "./cluster-server.ts";
 import { copyLogToDirectory } from "./log-copy.ts";
 import { copyToDirectory, copyToShared } from "./partitioned-copy.ts";
 import { openMainLog } from "./shared-log-system.ts";
@@ -55,7 +55,7 @@ async function prepare(t) {
   const openLogs = () =>
     Promise.all(
       logs.map((log) =>
-        SharedLog.open({ store: new MemoryEntries(log), writer: "server", edition: EDITION }),
+        SharedLog.open({ store: new MemoryEntries(log), writer: "server", edition: SHARED_LOG_EDITION }),
       ),
     );
   const lead = async (): Promise<void> => {

@@ -80,7 +80,7 @@ const bugs: ReadonlyArray<Omit<Mutant, "theme">> = [
     name: "leaving-costs-the-turn",
     breaks: "A scope whose queued calls keep being cancelled or replaced is never scheduled.",
     file: `${RULES}limit-turns.ts`,
-    find: "!isSixthEdition(fold.tables.settings) &&",
+    find: '!fold.tables.hasBehavior("leavingKeepsRoundRobinPosition") &&',
     replace: "",
   },
   {

@@ -2,9 +2,11 @@
 
 import { crc32 } from "node:zlib";
 
+import { STORE_VERSION } from "@holdfast/engine/versions";
+
 import { SELECT_INVOCATIONS } from "./invocation-rows.ts";
 import { SELECT_STATE, stateOf } from "./store-state.ts";
-import { SCHEMA, STORE_VERSION } from "./store-tables.ts";
+import { SCHEMA } from "./store-tables.ts";
 import type { InvocationGroup } from "./store.ts";
 import { selectKey } from "./stored-key.ts";
 

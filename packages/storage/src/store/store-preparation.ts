@@ -7,11 +7,13 @@ import { closeSync, existsSync, openSync, rmSync, statSync, writeFileSync } from
 import { dirname } from "node:path";
 import type { DatabaseSync } from "node:sqlite";
 
+import { STORE_VERSION } from "@holdfast/engine/versions";
+
 import { asDamage, storeDamage } from "./store-damage.ts";
 import { syncFile } from "./store-file.ts";
 import { OLD_FORMATS, PRESENT_FORMAT, RENUMBERED_FORMATS } from "./store-format.ts";
 import { openForWriting, pragma, requireFormat } from "./store-schema.ts";
-import { SCHEMA, STORE_VERSION } from "./store-tables.ts";
+import { SCHEMA } from "./store-tables.ts";
 import { upgradedNotice, upgradeStore } from "./store-upgrade.ts";
 import { damageIn, schemaDamage } from "./store-verification.ts";
 

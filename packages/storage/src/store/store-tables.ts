@@ -1,14 +1,9 @@
 /** The tables of a store. */
 
+import { STORE_VERSION } from "@holdfast/engine/versions";
+
 import { stateChecksum } from "./store-state.ts";
 import type { StoreTable } from "./store.ts";
-
-/**
- * The store format version. Increment it for every change to the tables, to the encoding of rows or records, or to the state
- * machine's edition. This number is the first thing that an older program checks in a data directory.
- * `docs/internals/decisions/checkpoint-store.md` describes each format.
- */
-export const STORE_VERSION = 9;
 
 /** The SQLite application ID that identifies a Holdfast store: "HFST". */
 export const APPLICATION_ID = 0x48465354;

@@ -15,6 +15,7 @@ import { dirname } from "node:path";
 import { DatabaseSync, type StatementSync } from "node:sqlite";
 
 import { columnsOf as columnsIn, decodeInvocation } from "@holdfast/engine";
+import { STORE_VERSION } from "@holdfast/engine/versions";
 
 import { NodeDisk } from "../log/node-disk.ts";
 import { blobOf, columnsOf } from "./invocation-rows.ts";
@@ -23,7 +24,7 @@ import { asDamage, messageOf, storeDamage } from "./store-damage.ts";
 import { limitSize, syncFile } from "./store-file.ts";
 import type { OldCount, OldFormat } from "./store-format.ts";
 import { stateChecksum, type StoredGroup } from "./store-state.ts";
-import { INVOCATION_INDEXES, KEY_VALUE_TABLES, STORE_VERSION, TABLES } from "./store-tables.ts";
+import { INVOCATION_INDEXES, KEY_VALUE_TABLES, TABLES } from "./store-tables.ts";
 import {
   CHANGED,
   chunkDamage,

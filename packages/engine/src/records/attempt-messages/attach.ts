@@ -8,7 +8,6 @@ import {
   type Result,
 } from "@holdfast/protocol";
 
-import { isFifthEdition } from "../../limits.ts";
 import { placeOf } from "../../placement.ts";
 import type { Invocation } from "../../rows.ts";
 import { findDeadlock } from "../../rules/deadlock.ts";
@@ -34,7 +33,7 @@ const NOT_FOUND: Failure = {
 function idOf(context: CommandContext, target: InvocationTarget): string {
   const { tables } = context.fold;
   const proposed = takeId(context);
-  if (target.kind !== "workflow" || !isFifthEdition(tables.settings)) return proposed;
+  if (target.kind !== "workflow" || !tables.hasBehavior("attachToCurrentRun")) return proposed;
   return runOf(tables, target)?.id ?? proposed;
 }
 

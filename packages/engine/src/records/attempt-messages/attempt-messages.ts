@@ -23,7 +23,6 @@ import {
 } from "@holdfast/protocol";
 
 import type { Outcome } from "../../effect.ts";
-import { isFifthEdition, isSeventhEdition, isSixthEdition } from "../../limits.ts";
 import type { AttemptMessagesRecord, SessionMessage } from "../../record.ts";
 import type { AwaitingSet, Invocation, JournalEntry } from "../../rows.ts";
 import { failAttempt, noteProgress, suspend } from "../../rules/attempt-end.ts";
@@ -51,6 +50,7 @@ import { closeExecutions } from "../../rules/streams.ts";
 import { isBadKey } from "../../rules/submit.ts";
 import { takeTags } from "../../rules/tags.ts";
 import { timeAfter } from "../../rules/timers.ts";
+import { hasBehavior } from "../../versions.ts";
 import { applyCommand } from "./apply-command.ts";
 import type { CommandContext } from "./context.ts";
 import { writeStepOutput } from "./stream.ts";
@@ -202,7 +202,11 @@ function suspendOn(fold: Fold, row: Invocation, message: SuspensionMessage): Ref
     return { code: "protocol-violation", message: needlessSuspensionMessage(fold.tables.settings) };
   }
   suspend(fold, row, awaiting);
-  if (message.isProvisional === true && row.status === "suspended" && isSeventhEdition(fold.tables.settings))
+  if (
+    message.isProvisional === true &&
+    row.status === "suspended" &&
+    fold.tables.hasBehavior("provisionalSuspensionTimer")
+  )
     resumeLater(fold, row, message.isBlocked === true);
   return undefined;
 }
@@ -284,7 +288,7 @@ function refuseLongJournal(
   if (command.type === MessageType.Output || !mayBeFull(settings, row, length)) return undefined;
   const limits = limitsOf(settings, row, command);
   const hasSteps = openSteps(row).length > 0 || messages.some(({ type }) => type === MessageType.Run);
-  const { entries, bytes } = hasSteps && isFifthEdition(settings) ? withMargin(limits) : limits;
+  const { entries, bytes } = hasSteps && hasBehavior(settings, "journalMargin") ? withMargin(limits) : limits;
   if (row.journalLength < entries && row.journalBytes + length <= bytes) return undefined;
   return journalTooLong(settings, row, length);
 }
@@ -326,7 +330,7 @@ function refuse(fold: Fold, row: Invocation, refusal: Refusal): void {
 function failureKindOf({ tables }: Fold, code: number): { code: string; status: number } {
   if (code === JOURNAL_MISMATCH) return { code: "journal-mismatch", status: code };
   if (code === PROTOCOL_VIOLATION) return { code: "protocol-violation", status: code };
-  if (code === INCOMPATIBLE_CODE && isSixthEdition(tables.settings))
+  if (code === INCOMPATIBLE_CODE && tables.hasBehavior("incompatibleCodeFailure"))
     return { code: "incompatible-code", status: 500 };
   return { code: "handler-error", status: code >= 400 && code <= 599 ? code : 500 };
 }

@@ -10,7 +10,7 @@ import {
 import { must } from "../../assert.ts";
 import { hashBytes } from "../../hash.ts";
 import { hashJson } from "../../json-hash.ts";
-import { isEighthEdition, isFifthEdition, KEY_LENGTH_MAX } from "../../limits.ts";
+import { KEY_LENGTH_MAX } from "../../limits.ts";
 import type { InvokeMessage } from "../../partition-rows.ts";
 import { idNextTo } from "../../placement.ts";
 import type { InheritedCall, Invocation } from "../../rows.ts";
@@ -78,7 +78,7 @@ function submitCallee(
   if (callee.idempotencyKey === "")
     return { code: "idempotency-key-invalid", message: "The idempotency key is empty" };
   const length = Math.max(callee.key.length, callee.idempotencyKey?.length ?? 0);
-  if (length > KEY_LENGTH_MAX && isFifthEdition(fold.tables.settings))
+  if (length > KEY_LENGTH_MAX && fold.tables.hasBehavior("callKeyValidation"))
     return { code: "limit-exceeded", message: keyTooLongMessage(fold.tables.settings, length) };
   const earlier = inheritedCallOf(row, callee);
   const joined = earlier?.callee === undefined ? undefined : fold.tables.invocations.get(earlier.callee);
@@ -92,7 +92,7 @@ function submitCallee(
   const input = encodeMessage({ type: MessageType.Input, headers: callee.headers, value: callee.parameter });
   const digest = cachedDigest(callee.parameter);
   if (digest !== undefined) cacheDigest(input, digest);
-  const isCompared = callee.idempotencyKey !== undefined && isFifthEdition(fold.tables.settings);
+  const isCompared = callee.idempotencyKey !== undefined && fold.tables.hasBehavior("jsonInputHash");
   const queueing = calleeQueueing(callee);
   const isNamedSend = callee.idempotencyKey !== undefined && callee.type === MessageType.OneWayCall;
   const isJoinableSend = isNamedSend || (callee.type === MessageType.OneWayCall && target.kind === "run");
@@ -115,7 +115,7 @@ function submitCallee(
     source: { kind: "invocation", id: row.id },
     sentBy: isNamedSend ? `${row.seedId}:${callee.invocationIdCompletionId}` : undefined,
     inherited: earlier?.call.inherited,
-    extras: isJoinableSend && isEighthEdition(fold.tables.settings) ? { ...extras, isSent: true } : extras,
+    extras: isJoinableSend && fold.tables.hasBehavior("callOwnership") ? { ...extras, isSent: true } : extras,
   };
   const splitGroup = refuseSplitGroup(fold.tables, submission);
   if (splitGroup !== undefined) return splitGroup;

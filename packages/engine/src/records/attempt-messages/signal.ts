@@ -7,7 +7,6 @@ import {
   type SendSignalCommand,
 } from "@holdfast/protocol";
 
-import { isFifthEdition } from "../../limits.ts";
 import type { SignalMessage } from "../../partition-rows.ts";
 import type { Fold, Refusal } from "../../rules/fold.ts";
 import { sendMessage } from "../../rules/partition-outbox.ts";
@@ -26,7 +25,7 @@ export function sendSignalCommand(
   const mayRepeatCancel =
     command.index === CANCEL_SIGNAL &&
     row.cancelledInAttempt > 0 &&
-    (!cancelsCallees(fold, row) || isFifthEdition(fold.tables.settings));
+    (!cancelsCallees(fold, row) || fold.tables.hasBehavior("uninterruptedCleanup"));
   const { target: id, index, signalName: name, result } = command;
   signal(fold, {
     kind: "signal",
