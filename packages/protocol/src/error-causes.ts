@@ -8,6 +8,11 @@ const CAUSES_MAX = 8;
 /** The maximum length of each cause, in characters. */
 const CAUSE_LENGTH_MAX = 300;
 
+/** Returns the message of an error without its causes, or the string form of any other thrown value. */
+export function errorMessage(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
+
 /** Returns the message of an error with its causes, or the string form of any other thrown value. */
 export function reasonOf(error: unknown): string {
   return error instanceof Error ? withCauses(error.message, error) : String(error);

@@ -272,7 +272,7 @@ export { VALUE_TAGS } from "./value-tags.ts";
 export { QUERY_EXAMPLES, type QueryExample } from "./query-examples.ts";
 export { csvOf, queryText, rowsAsObjects } from "./query-text.ts";
 export { CHANGES_ALIVE_MS, type ChangeLine } from "./changes.ts";
-export { causesOf, reasonOf, withCauses } from "./error-causes.ts";
+export { causesOf, errorMessage, reasonOf, withCauses } from "./error-causes.ts";
 export { bareFailureMessage, bareMessage, withoutValues } from "./failure-text.ts";
 export {
   attemptsOf,

@@ -8,6 +8,7 @@ import { join } from "node:path";
 
 import { lockDirectory, type DirectoryLock } from "./directory-lock.ts";
 import { requireNoObstacle } from "./directory-obstacles.ts";
+import { errorMessage } from "./error-message.ts";
 import { LogPositionWriter, readLogPosition, requireLogOrCheckpoint } from "./log-position.ts";
 import { EmbeddedLog } from "./log/embedded-log.ts";
 import { NodeDisk } from "./log/node-disk.ts";
@@ -130,8 +131,7 @@ class RunningMark {
     try {
       change();
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
-      this.#onWarning(`${this.#path} ${consequence}: ${reason}`);
+      this.#onWarning(`${this.#path} ${consequence}: ${errorMessage(error)}`);
     }
   }
 }

@@ -37,6 +37,7 @@ import { STORE_VERSION } from "@holdfast/engine/versions";
 
 import { DirectoryLockedError, lockDirectory } from "./directory-lock.ts";
 import { requireNoObstacle } from "./directory-obstacles.ts";
+import { errorMessage } from "./error-message.ts";
 import { readLogPosition, requireLogOrCheckpoint } from "./log-position.ts";
 import { inspectLog, type LogInspection } from "./log/inspect.ts";
 import { readBatches } from "./log/log-reader.ts";
@@ -49,7 +50,6 @@ import {
   requirePartitionData,
   type StoredLayout,
 } from "./partition-layout.ts";
-import { messageOf } from "./store/store-damage.ts";
 import { StoreRows } from "./store/store-rows.ts";
 import { requireFormat } from "./store/store-schema.ts";
 import { damageIn, type FoundDamage } from "./store/store-verification.ts";
@@ -310,7 +310,7 @@ function openStore(path: string, canWrite: boolean): OpenedStore {
     close();
     // A store in an unsupported format is not damaged.
     if (error instanceof StoreFormatError) throw error;
-    return { ...NO_STORE, rows: undefined, damage: [messageOf(error)] };
+    return { ...NO_STORE, rows: undefined, damage: [errorMessage(error)] };
   }
 }
 
@@ -342,7 +342,7 @@ function attempt<T>(problems: string[], what: string, run: () => T): T | undefin
     return run();
   } catch (error) {
     if (error instanceof RecordVersionError) throw error;
-    problems.push(`${what}: ${messageOf(error)}`);
+    problems.push(`${what}: ${errorMessage(error)}`);
     return undefined;
   }
 }

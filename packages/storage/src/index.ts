@@ -17,7 +17,7 @@ export { MemoryStore, StoreMemory } from "./store/memory-store.ts";
 export { compare, comparePlaces, meets, placeOf, present } from "./store/invocation-order.ts";
 export { mergeFailures, mergeTagCounts } from "./store/merge-tallies.ts";
 export { rowSource } from "./store/row-source.ts";
-export { messageOf, storeDamage } from "./store/store-damage.ts";
+export { storeDamage } from "./store/store-damage.ts";
 export {
   type CheckpointStore,
   type CountedConditions,

@@ -87,6 +87,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["system-entries.ts", "Recognizes the files that an operating system adds to a directory"],
     ["sliced-copy.ts", "Copies large values over several event loop ticks"],
     ["worker-source.ts", "Starts worker threads"],
+    ["error-message.ts", "Returns the message of a thrown value"],
   ],
   "packages/sdk": [
     ["node", "Node-specific code (`serve`, `aesGcmCodec`, `toNodeHandler`) and the Node entry point"],

@@ -4,6 +4,11 @@ const CAUSES_MAX = 8;
 /** The maximum number of characters per cause. */
 const CAUSE_LENGTH_MAX = 300;
 
+/** Returns the message of an error without its causes, or the string form of any other thrown value. */
+export function errorMessage(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
+
 /** Returns the message of an error, followed by the causes that the message does not mention. */
 export function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);

@@ -1,3 +1,4 @@
+import { errorMessage } from "./error-reason.ts";
 import { properties } from "./properties.ts";
 
 export interface Failure {
@@ -8,8 +9,7 @@ export interface Failure {
 
 /** Describes a failed deployment or command. */
 export function describeFailure(error: unknown): Failure {
-  const message = error instanceof Error ? error.message : String(error);
   const { lastLines } = properties(properties(error)["data"]);
   const lines = Array.isArray(lastLines) ? lastLines.filter((line) => typeof line === "string") : [];
-  return { message, lines };
+  return { message: errorMessage(error), lines };
 }

@@ -11,6 +11,7 @@
 import { spawn } from "node:child_process";
 import { Server, type Socket } from "node:net";
 
+import { errorMessage } from "../model/error-reason.ts";
 import { Lifeline } from "../processes/lifeline.ts";
 import { onMessage, sendMessage, type Order, type Report } from "./messages.ts";
 import { PublicServer, type ListeningPort } from "./public-server.ts";
@@ -103,7 +104,7 @@ async function obey(order: Order, holder: Socket, drains: Map<number, AbortContr
       } catch (error) {
         sendMessage(holder, {
           kind: "failed",
-          message: error instanceof Error ? error.message : String(error),
+          message: errorMessage(error),
         });
       }
       return;

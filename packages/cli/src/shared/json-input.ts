@@ -2,7 +2,7 @@
 import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
 
-import { decodeText, parseExactJson } from "@holdfast/protocol";
+import { decodeText, errorMessage, parseExactJson } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
 import type { Environment } from "../environment.ts";
@@ -31,7 +31,7 @@ export function parseJson(text: string, what: string): unknown {
         hint: `Replace it with a JSON value, such as true or '"yes"'.`,
       });
     const isWord = /^[^\s{}[\]"]+$/.test(text);
-    throw usageError(`The ${what} is not valid JSON: ${messageOf(error)}`, {
+    throw usageError(`The ${what} is not valid JSON: ${errorMessage(error)}`, {
       hint: isWord
         ? `A JSON string must include its double quotes: '"${text}"'. For a boolean, use true or false.`
         : `Wrap the JSON in single quotes so that the shell keeps the double quotes: '{"name":"Ada"}'.`,
@@ -59,7 +59,7 @@ export async function readBytes(
   if (given === "-") return await readAll(environment);
   if (given?.startsWith("@") !== true) return Buffer.from(given ?? "");
   return await readFile(resolve(environment.directory, given.slice(1))).catch((error: unknown) => {
-    throw usageError(`The ${what} cannot be read: ${messageOf(error)}`);
+    throw usageError(`The ${what} cannot be read: ${errorMessage(error)}`);
   });
 }
 
@@ -75,8 +75,4 @@ function textOf(bytes: Uint8Array, what: string): string {
   throw usageError(`The ${what} is not valid UTF-8 or UTF-16, so some characters would be lost`, {
     hint: "Save it as UTF-8, or convert it: iconv -f WINDOWS-1252 -t UTF-8 FILE",
   });
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -10,6 +10,7 @@ import {
   decodeCredit,
   decodeMessage,
   decodeReason,
+  errorMessage,
   FrameDecoder,
   FrameType,
   FrameWriter,
@@ -148,7 +149,7 @@ export class NativeConnection {
       frames = this.#decoder.push(chunk);
     } catch (error) {
       // The decoder can no longer find the next frame, so every session on this connection is lost.
-      const problem = error instanceof Error ? error.message : String(error);
+      const problem = errorMessage(error);
       this.#giveUp(problem, "the connection received data that is not valid in the native protocol");
       return;
     }
@@ -219,7 +220,7 @@ export class NativeConnection {
     try {
       this.#dispatch(session, frame);
     } catch (error) {
-      this.#breakOff(session, error instanceof Error ? error.message : String(error));
+      this.#breakOff(session, errorMessage(error));
     }
   }
 
@@ -283,7 +284,7 @@ export class NativeConnection {
       const { programs, environment } = this.#options;
       session.sdk = programs.open(start, engine, environment, this.#waitForTrialTurn);
     } catch (error) {
-      this.#breakOff(session, error instanceof Error ? error.message : String(error));
+      this.#breakOff(session, errorMessage(error));
     }
   }
 

@@ -14,6 +14,7 @@ import {
   ACCEPTS_RELEASE_HEADER,
   CHANNEL_HEADER,
   encodeBase64Url,
+  errorMessage,
   FRAME_BODY_BYTES_MAX,
   INSTANCE_HEADER,
   MANIFEST_MEDIA_TYPE,
@@ -312,7 +313,7 @@ function receiveSealed(
   try {
     payloads = opener.push(chunk);
   } catch (error) {
-    warnOfConnection(error instanceof Error ? error.message : String(error));
+    warnOfConnection(errorMessage(error));
     connection.lost("data on the connection did not come from the engine that opened it");
     socket.destroy();
     return;

@@ -4,6 +4,8 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { ReadableStream as NodeReadableStream } from "node:stream/web";
 
+import { errorMessage } from "@holdfast/protocol";
+
 import type { NodeHandler } from "../node-options.ts";
 
 type AppRequest = IncomingMessage & {
@@ -42,8 +44,7 @@ async function answerTo(
     asked = fetchRequest(request);
   } catch (error) {
     // The method, the Host header or the path is invalid for the Fetch API.
-    const message = error instanceof Error ? error.message : String(error);
-    return Response.json({ message }, { status: 400 });
+    return Response.json({ message: errorMessage(error) }, { status: 400 });
   }
   try {
     return await handle(asked);

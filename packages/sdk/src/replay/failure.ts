@@ -6,6 +6,7 @@ import {
   abandonedStepsOf,
   ABORTED_KEY,
   CANCEL_REASON_KEY,
+  errorMessage,
   stopDetailsOf,
   decodeValue,
   encodeValue,
@@ -288,7 +289,7 @@ export function messageTooLarge(cause: unknown): ErrorMessage {
   return {
     type: MessageType.Error,
     code: USER_ERROR,
-    message: `MessageTooLargeError: ${cause instanceof Error ? cause.message : String(cause)}`,
+    message: `MessageTooLargeError: ${errorMessage(cause)}`,
     stacktrace: "",
     behavior: ErrorBehavior.Pause,
   };

@@ -5,7 +5,7 @@
 
 import { existsSync, readFileSync } from "node:fs";
 
-import { HoldfastError } from "@holdfast/protocol";
+import { errorMessage, HoldfastError } from "@holdfast/protocol";
 import type { CheckpointStore } from "@holdfast/storage";
 import { packBackup, type BackupFile, type PackedBackup } from "@holdfast/storage/backup";
 
@@ -56,8 +56,7 @@ export async function copyStore(engine: BackedUp): Promise<StoreCopy> {
   }
   await engine.checkpoint();
   return store.copy().catch((cause: unknown) => {
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new HoldfastError("backup-unavailable", { reason }, { cause });
+    throw new HoldfastError("backup-unavailable", { reason: errorMessage(cause) }, { cause });
   });
 }
 

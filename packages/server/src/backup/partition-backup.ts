@@ -8,7 +8,7 @@
 
 import { randomUUID } from "node:crypto";
 
-import { HoldfastError, MINUTE } from "@holdfast/protocol";
+import { errorMessage, HoldfastError, MINUTE } from "@holdfast/protocol";
 import { packBackup, partitionFileName, type BackupFile, type PackedBackup } from "@holdfast/storage/backup";
 
 import packageJson from "../../package.json" with { type: "json" };
@@ -74,7 +74,7 @@ export class PartitionBackups {
     calls.serve(READ, async (id) => {
       const { blocks, copy } = this.#partOf(id);
       const next = await blocks?.next().catch((cause: unknown) => {
-        throw unavailable(cause instanceof Error ? cause.message : String(cause));
+        throw unavailable(errorMessage(cause));
       });
       return next?.done === false ? next.value : (copy?.sha256() ?? "");
     });

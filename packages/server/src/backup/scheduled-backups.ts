@@ -3,7 +3,7 @@
  * names, so no state has to survive a restart. A server that was down when a backup was due creates it at startup.
  */
 
-import { formatDuration } from "@holdfast/protocol";
+import { errorMessage, formatDuration } from "@holdfast/protocol";
 import type { PackedBackup } from "@holdfast/storage/backup";
 
 import type { Clock } from "../base/clock.ts";
@@ -66,7 +66,7 @@ export class ScheduledBackups {
       waitMs = await this.#makeIfDue();
       this.#state = { ...this.#state, failure: undefined };
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = errorMessage(error);
       const again = `Retrying in ${formatDuration(waitMs, 1)}`;
       this.#state = { ...this.#state, failure: `The backup to ${address} failed: ${reason}. ${again}` };
     }

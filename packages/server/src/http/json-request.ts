@@ -5,6 +5,7 @@
 
 import {
   closestName,
+  errorMessage,
   HoldfastError,
   isExactNumber,
   isJsonObject,
@@ -82,7 +83,7 @@ export function rejectOversized(number: string | undefined): void {
 
 /** Returns the parser's message, without the excerpt of the body that the parser appends. */
 export function parseReason(error: unknown): string {
-  const message = error instanceof Error ? error.message : String(error);
+  const message = errorMessage(error);
   return message.replace(/,? \.*".*$/s, "").replace(/^(.{200}).*$/s, "$1…");
 }
 

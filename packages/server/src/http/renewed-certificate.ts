@@ -4,6 +4,8 @@
  * symlink.
  */
 
+import { errorMessage } from "@holdfast/protocol";
+
 import { readKeyPair, type KeyPair, type KeyPairFiles } from "./key-pair.ts";
 
 /** The polling interval, in ms. */
@@ -54,7 +56,7 @@ export class RenewedCertificate implements Disposable {
       if (found.cert !== cert || found.key !== key) this.#current = found;
       this.#failures = 0;
     } catch (error) {
-      this.#reason = error instanceof Error ? error.message : String(error);
+      this.#reason = errorMessage(error);
       this.#failures += 1;
     }
     this.#isLooking = false;

@@ -3,7 +3,7 @@
 import { request as httpRequest, type ClientRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
 
-import { HoldfastError } from "@holdfast/protocol";
+import { errorMessage, HoldfastError } from "@holdfast/protocol";
 
 import { BROKEN, incompatible, unreachable } from "./discovery-errors.ts";
 import type { EndpointAddresses } from "./endpoint-address.ts";
@@ -46,7 +46,7 @@ function send({ base, url, headers, addresses }: DiscoveryRequest): ClientReques
     });
   } catch (error) {
     // The headers come from the operator, and Node throws on an invalid name or value.
-    throw unreachable(url, error instanceof Error ? error.message : String(error));
+    throw unreachable(url, errorMessage(error));
   }
 }
 

@@ -24,6 +24,7 @@ import {
 import {
   ABORT_TIMEOUT,
   BusyMap,
+  errorMessage,
   HANDED_OVER,
   KILLED,
   MessageType,
@@ -431,7 +432,7 @@ export class Invoker implements AttemptEffects {
 
   /** Aborts an attempt whose messages cannot be recorded, because its later messages would depend on them. */
   #giveUp(attempt: AttemptSession, error: unknown): void {
-    const message = `A message from the handler was rejected: ${error instanceof Error ? error.message : String(error)}`;
+    const message = `A message from the handler was rejected: ${errorMessage(error)}`;
     this.#cutOff(attempt, message);
     attempt.discardPending();
     // A retry would fail in the same way, because the same code would send the same message.

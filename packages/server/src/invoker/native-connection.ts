@@ -11,6 +11,7 @@ import {
   decodeMessage,
   decodeReason,
   encodeMessage,
+  errorMessage,
   FRAME_BODY_BYTES_MAX,
   FrameDecoder,
   FrameType,
@@ -23,7 +24,6 @@ import {
   type StartMessage,
   endsAttempt,
 } from "@holdfast/protocol";
-import { messageOf } from "@holdfast/storage";
 
 import type { ByteSocket } from "../base/byte-socket.ts";
 import type { Clock } from "../base/clock.ts";
@@ -223,7 +223,7 @@ export class NativeConnection {
    * current limits, so a retry would also fail.
    */
   #refuse(session: OpenSession, error: unknown): void {
-    const reason = messageOf(error);
+    const reason = errorMessage(error);
     this.#options.onBrokenOff(session.invocationId);
     this.#end(session);
     this.#writer.appendCloseSession(session.number, reason);
@@ -282,7 +282,7 @@ export class NativeConnection {
       frames = this.#decoder.push(chunk);
     } catch (error) {
       // The stream is out of sync, so every session on this connection is lost.
-      this.#lost(messageOf(error));
+      this.#lost(errorMessage(error));
       return;
     }
     for (const frame of frames) this.#dispatch(frame);
@@ -395,7 +395,7 @@ export class NativeConnection {
   }
 
   #violate(session: OpenSession, error: unknown): void {
-    this.#abandon(session, "protocol-violation", messageOf(error));
+    this.#abandon(session, "protocol-violation", errorMessage(error));
   }
 
   #abandon(session: OpenSession, code: "protocol-violation" | "message-too-large", reason: string): void {

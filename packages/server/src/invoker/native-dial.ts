@@ -8,13 +8,13 @@ import type { Socket } from "node:net";
 import {
   CHANNEL_HEADER,
   encodeBase64Url,
+  errorMessage,
   HoldfastError,
   INSTANCE_HEADER,
   NATIVE_WIRE_PATH,
   NATIVE_WIRE_PROTOCOL,
   tlsFault,
 } from "@holdfast/protocol";
-import { messageOf } from "@holdfast/storage";
 
 import type { ByteSocket } from "../base/byte-socket.ts";
 import type { ChannelSealer } from "./channel-sealer.ts";
@@ -69,7 +69,7 @@ export function dialOverHttp(addresses: EndpointAddresses, identity?: DialIdenti
       request = upgradeRequest(target, addresses, signed?.headers ?? {});
     } catch (error) {
       // A header or the address is invalid.
-      queueMicrotask(() => listener.failed(`${url} is unreachable: ${messageOf(error)}`));
+      queueMicrotask(() => listener.failed(`${url} is unreachable: ${errorMessage(error)}`));
       return () => {};
     }
     const fail = (reason: string, isRefusal = false): void => {
@@ -82,7 +82,7 @@ export function dialOverHttp(addresses: EndpointAddresses, identity?: DialIdenti
         sealer = sealerFor(signed, response);
       } catch (error) {
         socket.destroy();
-        fail(`${url} sent an invalid handshake for the native transport: ${messageOf(error)}`);
+        fail(`${url} sent an invalid handshake for the native transport: ${errorMessage(error)}`);
         return;
       }
       // The cast is safe: an HTTP/1.1 upgrade always provides a socket, with or without TLS.

@@ -6,6 +6,7 @@ import {
   CANCEL_SIGNAL,
   decodeMessage,
   encodeMessage,
+  errorMessage,
   FrameDecoder,
   FRAMES_MEDIA_TYPE,
   isUndoStep,
@@ -175,7 +176,7 @@ export class RequestSession implements Session, ExchangeListener {
     try {
       for (const frame of this.#decoder.push(chunk)) this.#take(frame);
     } catch (error) {
-      this.#lose("protocol-violation", error instanceof Error ? error.message : String(error));
+      this.#lose("protocol-violation", errorMessage(error));
     }
     if (this.#isOver || this.#isPaused || this.#unconsumed <= UNCONSUMED_BYTES_MAX) return;
     this.#isPaused = true;

@@ -4,8 +4,13 @@
  */
 
 import type { JournalEntry } from "@holdfast/engine";
-import { FRAME_BODY_BYTES_MAX, FRAMES_MEDIA_TYPE, FrameWriter, type StartMessage } from "@holdfast/protocol";
-import { messageOf } from "@holdfast/storage";
+import {
+  errorMessage,
+  FRAME_BODY_BYTES_MAX,
+  FRAMES_MEDIA_TYPE,
+  FrameWriter,
+  type StartMessage,
+} from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
 import { lowerCased } from "../base/header-names.ts";
@@ -73,7 +78,7 @@ export class RequestWire implements Wire {
       body = this.#bodyOf(start, journal);
     } catch (error) {
       // A journal entry exceeds the current size limits.
-      return unsendableSession(listener, lossCodeOf(error), messageOf(error));
+      return unsendableSession(listener, lossCodeOf(error), errorMessage(error));
     }
     const request = this.#request(start, body, trace());
     return new RequestSession(

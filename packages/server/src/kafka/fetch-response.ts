@@ -3,6 +3,7 @@
  * response if one partition has an error.
  */
 
+import { errorMessage } from "@holdfast/protocol";
 import type * as KafkaClient from "@platformatic/kafka";
 
 import type { FetchedPartition, KafkaRecord } from "./records.ts";
@@ -79,8 +80,7 @@ export function decodePartition(
     }
     if (isFirst && next === from) throw new Error("it is incomplete");
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    const unreadable = new Error(`The record batch at offset ${next} cannot be read: ${reason}`);
+    const unreadable = new Error(`The record batch at offset ${next} cannot be read: ${errorMessage(cause)}`);
     return { partition, records, next, error: unreadable };
   }
   return { partition, records, next };

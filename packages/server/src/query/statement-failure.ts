@@ -1,6 +1,6 @@
 /** Converts SQLite's errors about a statement into rejections with a hint. */
 
-import { closestName } from "@holdfast/protocol";
+import { closestName, errorMessage } from "@holdfast/protocol";
 import { StoreCorruptError } from "@holdfast/storage";
 
 import { invalidQuery, QueryRefusal } from "./query-task.ts";
@@ -14,7 +14,7 @@ const NO_COLUMN =
   /^no such column: (?:.*\.)?(.+?)(?: - should this be a string literal in single-quotes\?)?$/;
 
 export function statementFailure(error: unknown, sql: string): QueryRefusal {
-  const message = shown(error instanceof Error ? error.message : String(error));
+  const message = shown(errorMessage(error));
   const table = NO_TABLE.exec(message)?.[1];
   if (table !== undefined) {
     const names = views.map(({ name }) => name);

@@ -13,7 +13,7 @@ import {
   type ScheduleTick,
   type Tables,
 } from "@holdfast/engine";
-import { MINUTE } from "@holdfast/protocol";
+import { errorMessage, MINUTE } from "@holdfast/protocol";
 
 import type { InvocationAddress } from "../partition/invocation-ids.ts";
 import { SchedulePlan } from "./schedule-plan.ts";
@@ -51,7 +51,7 @@ function tickOf(source: TickSource, row: Readonly<ScheduleRow>): ScheduleTick {
     plan = new SchedulePlan(row);
   } catch (error) {
     // The server that accepted the schedule either had different time zone data or did not validate schedules.
-    return { timer, times: [], problem: error instanceof Error ? error.message : String(error) };
+    return { timer, times: [], problem: errorMessage(error) };
   }
   const now = source.now();
   const first = plan.first();

@@ -10,6 +10,7 @@ import {
   capitalized,
   closestName,
   decodeText,
+  errorMessage,
   HoldfastError,
   expectedNumber,
   formatInvalid,
@@ -159,9 +160,7 @@ function readFile(path: string): Array<[string, unknown]> {
   try {
     text = decodeText(readFileSync(path));
   } catch (cause) {
-    throw invalid(
-      `the file ${path} cannot be read: ${cause instanceof Error ? cause.message : String(cause)}`,
-    );
+    throw invalid(`the file ${path} cannot be read: ${errorMessage(cause)}`);
   }
   if (text === undefined) throw invalid(`the file ${path} is neither UTF-8 nor UTF-16`, "Save it as UTF-8.");
   // Keys have at most three parts. Much deeper nesting could overflow the stack.
@@ -171,9 +170,7 @@ function readFile(path: string): Array<[string, unknown]> {
   try {
     value = JSON.parse(text);
   } catch (cause) {
-    throw invalid(
-      `the file ${path} is not valid JSON: ${cause instanceof Error ? cause.message : String(cause)}`,
-    );
+    throw invalid(`the file ${path} is not valid JSON: ${errorMessage(cause)}`);
   }
   if (typeof value !== "object" || value === null || Array.isArray(value))
     throw invalid(`the file ${path} must contain a JSON object`);

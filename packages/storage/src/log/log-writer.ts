@@ -1,5 +1,6 @@
 import { join } from "node:path";
 
+import { errorMessage } from "../error-message.ts";
 import { isOutOfSpace, pwriteAll } from "./disk.ts";
 import { groupBytes, type FrameGroup } from "./frame-group.ts";
 import { encodeFrame, frameBytes, SEAL_BYTES } from "./frame.ts";
@@ -382,9 +383,8 @@ export class LogWriter {
   }
 
   #fail(what: string, cause: unknown): LogFailedError {
-    const reason = cause instanceof Error ? cause.message : String(cause);
     this.#failure = new LogFailedError(
-      `The log in ${this.#options.directory} failed (${what}: ${reason}). Unacknowledged writes may or may not be ` +
+      `The log in ${this.#options.directory} failed (${what}: ${errorMessage(cause)}). Unacknowledged writes may or may not be ` +
         "stored. The process must exit, and recovery at the next start will determine their outcome",
       { cause },
     );

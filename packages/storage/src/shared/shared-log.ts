@@ -19,6 +19,7 @@ import { randomBytes } from "node:crypto";
 
 import type { ByteParts } from "@holdfast/engine/byte-parts";
 
+import { errorMessage } from "../error-message.ts";
 import {
   LogCorruptError,
   LogFailedError,
@@ -483,7 +484,7 @@ export class SharedLog implements PartitionLog {
       } catch (error) {
         if (error instanceof LogCorruptError) throw error;
         if (this.#isClosed) return "unknown";
-        this.#trouble = error instanceof Error ? error.message : String(error);
+        this.#trouble = errorMessage(error);
         outcome = "unknown";
       }
       if (outcome !== "full") await this.#wait(pauseMs);

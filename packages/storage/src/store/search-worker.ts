@@ -3,11 +3,12 @@
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { parentPort, workerData } from "node:worker_threads";
 
+import { errorMessage } from "../error-message.ts";
 import { FailureSearch } from "./failure-search.ts";
 import { countByTag, countMatching } from "./invocation-count.ts";
 import { InvocationSearch } from "./invocation-search.ts";
 import { findKeys, findLabels } from "./prefix-search.ts";
-import { asDamage, messageOf, UnreadableValueError } from "./store-damage.ts";
+import { asDamage, UnreadableValueError } from "./store-damage.ts";
 import { statementsOf } from "./store-file.ts";
 import { StoreRows } from "./store-rows.ts";
 import { openForReading } from "./store-schema.ts";
@@ -131,7 +132,7 @@ function main({ path }: SearchWorkerOptions): void {
       reply = searcher.answer(request);
     } catch (error) {
       const damage = error instanceof StoreCorruptError ? { damage: error.report } : {};
-      reply = { kind: "failed", message: messageOf(error), ...damage };
+      reply = { kind: "failed", message: errorMessage(error), ...damage };
     }
     port.postMessage(reply);
   });

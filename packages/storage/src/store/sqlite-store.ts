@@ -5,11 +5,12 @@ import { setImmediate } from "node:timers";
 
 import { keysIn, PackedWrites } from "@holdfast/engine/packed-writes";
 
+import { errorMessage } from "../error-message.ts";
 import { InvocationSearch } from "./invocation-search.ts";
 import { FILTERED_TABLES, KnownKeys, type FilteredTable } from "./known-keys.ts";
 import { ScrubSchedule } from "./scrub-schedule.ts";
 import { SearchThread } from "./search-thread.ts";
-import { asDamage, messageOf, storeDamage, type DamagedPlace } from "./store-damage.ts";
+import { asDamage, storeDamage, type DamagedPlace } from "./store-damage.ts";
 import { statementsOf } from "./store-file.ts";
 import { markDamaged, prepareStoreFile } from "./store-preparation.ts";
 import { StoreRows } from "./store-rows.ts";
@@ -123,7 +124,7 @@ export class SqliteStore implements CheckpointStore {
       firstMs: options.firstScrubMs,
       onError: (error) => {
         if (error instanceof StoreCorruptError) this.#noted(error);
-        else options.onNotice?.(`The background check of ${path} could not run: ${messageOf(error)}`);
+        else options.onNotice?.(`The background check of ${path} could not run: ${errorMessage(error)}`);
       },
     });
   }

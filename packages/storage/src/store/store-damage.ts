@@ -1,5 +1,6 @@
 /** Converts signs of damage in a store, whether found by a checksum or by SQLite, into a single error type. */
 
+import { errorMessage } from "../error-message.ts";
 import { StoreCorruptError } from "./store.ts";
 
 /** SQLite's primary result codes for a damaged or foreign file. */
@@ -40,7 +41,7 @@ export function storeDamage(
 
 /** Converts an error that indicates damage to a `StoreCorruptError`. Returns other errors unchanged. */
 export function asDamage(error: unknown, file: string, place: DamagedPlace): unknown {
-  return isDamage(error) ? storeDamage(file, place, messageOf(error), error) : error;
+  return isDamage(error) ? storeDamage(file, place, errorMessage(error), error) : error;
 }
 
 export function isDamage(error: unknown): boolean {
@@ -48,8 +49,4 @@ export function isDamage(error: unknown): boolean {
   if (error instanceof UnreadableValueError) return true;
   if ("errcode" in error && typeof error.errcode === "number") return DAMAGE.includes(error.errcode & 0xff);
   return "code" in error && error.code === OUT_OF_RANGE;
-}
-
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -17,10 +17,11 @@ import { DatabaseSync, type StatementSync } from "node:sqlite";
 import { columnsOf as columnsIn, decodeInvocation } from "@holdfast/engine";
 import { STORE_VERSION } from "@holdfast/engine/versions";
 
+import { errorMessage } from "../error-message.ts";
 import { NodeDisk } from "../log/node-disk.ts";
 import { blobOf, columnsOf } from "./invocation-rows.ts";
 import { invocationChecksum } from "./row-checksum.ts";
-import { asDamage, messageOf, storeDamage } from "./store-damage.ts";
+import { asDamage, storeDamage } from "./store-damage.ts";
 import { limitSize, syncFile } from "./store-file.ts";
 import type { OldCount, OldFormat } from "./store-format.ts";
 import { stateChecksum, type StoredGroup } from "./store-state.ts";
@@ -93,7 +94,7 @@ export async function upgradeStore(
     const error = asDamage(cause, path, { table: "(pages)" });
     if (error instanceof StoreCorruptError || error instanceof StoreUpgradeError) throw error;
     throw new StoreUpgradeError(
-      `${failure}: ${isFull(error) ? `the disk is full. The upgrade requires ${mebibytes(bytes)} of free space` : messageOf(error)}`,
+      `${failure}: ${isFull(error) ? `the disk is full. The upgrade requires ${mebibytes(bytes)} of free space` : errorMessage(error)}`,
       { cause: error },
     );
   } finally {

@@ -5,10 +5,10 @@
 
 import { DatabaseSync } from "node:sqlite";
 
+import { errorMessage } from "../error-message.ts";
 import { blobOf, columnsOf } from "./invocation-rows.ts";
 import { PLACE_BITS } from "./journal-place.ts";
 import { chunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
-import { messageOf } from "./store-damage.ts";
 import type { StoreFormat } from "./store-format.ts";
 import { KEY_VALUE_TABLES } from "./store-tables.ts";
 import { keyOf, selectKey } from "./stored-key.ts";
@@ -40,7 +40,7 @@ export function* damageIn(
     yield* pageDamage(database, "integrity_check");
     yield* changedRows(database, format);
   } catch (error) {
-    yield { table: "(pages)", what: messageOf(error) };
+    yield { table: "(pages)", what: errorMessage(error) };
   }
 }
 

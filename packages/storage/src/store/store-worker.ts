@@ -4,7 +4,8 @@ import { parentPort, workerData, type MessagePort } from "node:worker_threads";
 
 import type { WriteBlock } from "@holdfast/engine/packed-writes";
 
-import { asDamage, messageOf } from "./store-damage.ts";
+import { errorMessage } from "../error-message.ts";
+import { asDamage } from "./store-damage.ts";
 import { StoreWriter } from "./store-writer.ts";
 import { StoreCorruptError, type StoreDamageReport } from "./store.ts";
 
@@ -136,7 +137,7 @@ function answerCopy(
 
 function failureOf(error: unknown, path: string): Extract<StoreReply, { kind: "failed" }> {
   const reason = asDamage(error, path, { table: "(pages)" });
-  const message = messageOf(reason);
+  const message = errorMessage(reason);
   return reason instanceof StoreCorruptError
     ? { kind: "failed", message, damage: reason.report }
     : { kind: "failed", message };

@@ -2,6 +2,7 @@ import { X509Certificate, createPrivateKey, type KeyObject } from "node:crypto";
 import { readdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
+import { errorMessage } from "../../model/error-reason.ts";
 import type { Certificate } from "../certificate.ts";
 
 /** Larger files cannot be certificates or keys. */
@@ -51,8 +52,7 @@ export function readCertificates(folder: string, now: number): FoundCertificates
       }
       for (const key of text.match(KEY) ?? []) keys.push(createPrivateKey(key));
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
-      problems.push({ message: `${path} cannot be read: ${reason}`, hosts: [] });
+      problems.push({ message: `${path} cannot be read: ${errorMessage(error)}`, hosts: [] });
     }
   }
   const best = new Map<string, Chain & { readonly key: string }>();

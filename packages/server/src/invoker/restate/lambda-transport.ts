@@ -5,7 +5,7 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 
-import { messageOf } from "@holdfast/storage";
+import { errorMessage } from "@holdfast/protocol";
 
 import { connectionTrouble } from "./connection-trouble.ts";
 import type { Exchange, ExchangeListener, ExchangeRequest, Transport } from "./exchange.ts";
@@ -154,7 +154,7 @@ class LambdaExchange implements Exchange, ExchangeListener {
     this.#answer = [];
     if (this.#status === 200) {
       this.#unwrap(answer).catch((error: unknown) => {
-        this.#fail(`the response is not a valid Lambda response: ${messageOf(error)}`, true);
+        this.#fail(`the response is not a valid Lambda response: ${errorMessage(error)}`, true);
       });
       return;
     }

@@ -13,6 +13,7 @@ import { isCancel, type JournalEntry } from "@holdfast/engine";
 import {
   encodeMessage,
   encodeRestateStart,
+  errorMessage,
   MessageType,
   ProtocolError,
   type StartMessage,
@@ -285,7 +286,7 @@ export class RestateSession implements Session, ExchangeListener {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#exchange.cancel();
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = errorMessage(error);
     if (error instanceof ProtocolError && error.reason === "frame-too-large") {
       // A retry would fail in the same way, because the same code would send the same message.
       this.#listener.onLost("message-too-large", reason, true);
