@@ -81,7 +81,7 @@ export function releasesOf(engine: ReleaseSource, service: string): ServiceRelea
       ...placeOf(engine, service, history, stored),
       registeredAt: iso(stored.registeredAt),
       ...judged,
-      calls: sumOf(handlers),
+      calls: sumOf(handlers.map(({ outcomes }) => outcomes)),
       ...(stored.reconstructed && { reconstructed: true }),
     };
     const reference = names.indexOf(name) === names.lastIndexOf(name) ? name : id;
@@ -171,18 +171,13 @@ function sumOutcomes(
   others: readonly StoredRelease[] | undefined,
 ): ReadonlyArray<Readonly<HandlerOutcomes>> {
   if (others === undefined) return release.handlers;
-  const add = (a: OutcomeCounts, b: OutcomeCounts): OutcomeCounts => ({
-    succeeded: a.succeeded + b.succeeded,
-    failed: a.failed + b.failed,
-    stalled: a.stalled + b.stalled,
-  });
   const all = [release, ...others].flatMap(({ handlers }) => handlers);
   return Array.from(Map.groupBy(all, ({ handler }) => handler).values(), (parts) =>
     parts.reduce((a, b) => ({
       handler: a.handler,
-      ...add(a, b),
+      ...sumOf([a, b]),
       suspended: a.suspended + b.suspended,
-      opening: add(a.opening, b.opening),
+      opening: sumOf([a.opening, b.opening]),
       streak: a.streak + b.streak,
       streakSince:
         b.streak > 0 && (a.streak === 0 || b.streakSince < a.streakSince) ? b.streakSince : a.streakSince,
@@ -191,9 +186,8 @@ function sumOutcomes(
   );
 }
 
-function sumOf(handlers: readonly HandlerHealth[]): OutcomeCounts {
-  const sum = (field: keyof OutcomeCounts): number =>
-    handlers.reduce((total, { outcomes }) => total + outcomes[field], 0);
+function sumOf(all: readonly OutcomeCounts[]): OutcomeCounts {
+  const sum = (field: keyof OutcomeCounts): number => all.reduce((total, counts) => total + counts[field], 0);
   return { succeeded: sum("succeeded"), failed: sum("failed"), stalled: sum("stalled") };
 }
 
@@ -224,7 +218,7 @@ function failuresText(counts: OutcomeCounts): string {
 }
 
 function evidenceOf({ reconstructed }: StoredRelease, handlers: readonly HandlerHealth[]): string {
-  const calls = sumOf(handlers);
+  const calls = sumOf(handlers.map(({ outcomes }) => outcomes));
   const waiting = handlers.reduce((sum, { outcomes }) => sum + outcomes.suspended, 0);
   if (calls.succeeded > 0)
     return `${numberText(calls.succeeded)} of ${counted(totalOf(calls), "call")} succeeded`;

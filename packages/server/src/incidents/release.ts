@@ -86,7 +86,7 @@ export async function beginningOf(
   const words = `since ${name === undefined ? "the release" : `release ${name}`} at ${sentenceTime(registeredAt)}`;
   // If a hotfix works, the calls that remain on the broken release should be moved to it. No rollback is needed.
   const isUntested = blocksKeys && !history.isRolledBack && healthOn(current, handler)?.verdict !== "healthy";
-  const needsRollback = current === failingOn || isSuspect(current, handler) || isUntested;
+  const needsRollback = current === failingOn || !isSafeToMove(engine, service, handler) || isUntested;
   const target = needsRollback ? await targetOf(engine, history, first, handler) : undefined;
   return {
     words,
@@ -192,7 +192,8 @@ function dryRunAction(label: string, service: string, target: JudgedRelease): In
 /** Returns false if the current release may be failing, because a moved call could fail permanently there. */
 export function isSafeToMove(engine: Engine, service: string, handler?: string): boolean {
   const current = releasesOf(engine, service)?.current;
-  return current !== undefined && !isSuspect(current, handler);
+  if (current === undefined || current.info.health === "failing") return false;
+  return handler === undefined || !mayBeFailing(healthOn(current, handler));
 }
 
 /** Returns the caution for a move, or undefined if the handler has proven healthy on the current release. */
@@ -325,12 +326,6 @@ function healthOn({ handlers }: JudgedRelease, handler: string): HandlerHealth |
   return handlers.find(({ outcomes }) => outcomes.handler === handler);
 }
 
-function isSuspect(release: JudgedRelease, handler: string | undefined): boolean {
-  return (
-    release.info.health === "failing" || (handler !== undefined && mayBeFailing(healthOn(release, handler)))
-  );
-}
-
 /** The calls of an incident that have its most common error. */
 type Failures = { readonly handler: string; readonly deployments: readonly string[]; readonly since: number };
 
@@ -398,13 +393,8 @@ async function targetOf(
 ): Promise<JudgedRelease | undefined> {
   const target = targetBefore(history, first);
   if (target === undefined) return undefined;
-  const served = engine.tables.deployments
-    .get(target.info.deployment)
-    ?.manifest.services.find(({ name }) => name === history.service);
-  const wouldHelp =
-    target !== history.current &&
-    served?.handlers.some(({ name }) => name === handler) === true &&
-    !mayBeFailing(healthOn(target, handler));
+  const hasHandler = handlerOn(engine.tables, target, { service: history.service, handler }) !== undefined;
+  const wouldHelp = target !== history.current && hasHandler && !mayBeFailing(healthOn(target, handler));
   return wouldHelp && (await isServed(engine, history, target)) ? target : undefined;
 }
 
