@@ -12,7 +12,7 @@ import type { SharedFiles } from "@holdfast/storage/shared";
 import { invalid, openBucket, type S3Options } from "./s3-address.ts";
 import type { S3Bucket } from "./s3.ts";
 
-const NAME = /^holdfast-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z(?:-(?<owner>[0-9a-f]{16}))?\.tar$/;
+const NAME = /^holdfast-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.tar$/;
 const PARTIAL = ".partial";
 const FILE_MODE = 0o600;
 /** A partial backup that has not been modified for this many milliseconds is assumed to be left over from a killed process. */
@@ -27,15 +27,9 @@ export interface BackupPlace {
   remove(name: string): Promise<void>;
 }
 
-/** Returns the file name for a backup created at `now`. `owner` identifies the shared log that scheduled it. */
-export function backupName(now: number, owner?: string): string {
-  const suffix = owner === undefined ? "" : `-${owner}`;
-  return `holdfast-${new Date(now).toISOString().replaceAll(/[:-]|\.\d+/g, "")}${suffix}.tar`;
-}
-
-/** Returns undefined for a manual backup, and for a backup of a single server or an earlier version. */
-export function ownerOfBackup(name: string): string | undefined {
-  return NAME.exec(name)?.groups?.["owner"];
+/** Returns the file name for a backup created at `now`. */
+export function backupName(now: number): string {
+  return `holdfast-${new Date(now).toISOString().replaceAll(/[:-]|\.\d+/g, "")}.tar`;
 }
 
 /** Returns the start time encoded in a backup's name, in epoch milliseconds. Returns undefined for other files. */

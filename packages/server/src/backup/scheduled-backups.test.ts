@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readdirSync, utimesSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
@@ -8,6 +8,7 @@ import { temporaryDirectory, until } from "@holdfast/testkit";
 
 import { VirtualClock } from "../base/virtual-clock.ts";
 import { BackupDirectory, backupName, backupPlace, timeOfBackup, writeBackupFile } from "./backup-place.ts";
+import { directoryOwner, ownedBackups } from "./owned-backups.ts";
 import { ScheduledBackups } from "./scheduled-backups.ts";
 
 const START = Date.parse("2030-01-01T00:00:00Z");
@@ -17,10 +18,41 @@ async function make(): Promise<PackedBackup> {
   return packBackup({ version: "1", time: "2030-01-01T00:00:00.000Z", position: 1 }, []);
 }
 
-function schedule(clock: VirtualClock, path: string, makeOne = make): ScheduledBackups {
-  const place = new BackupDirectory(path);
-  return new ScheduledBackups({ clock, place, address: path, intervalMs: HOUR, keep: 2, make: makeOne });
+/** An engine that stores one document. */
+function engineWith(document?) {
+  const propose = async (_record, [change]) => void (document = change);
+  return { tables: { documents: { get: () => document } }, propose, copy: () => engineWith(document) };
 }
+
+/** Without `owned`, the schedule owns the backups that already exist. */
+function schedule(clock: VirtualClock, path: string, makeOne = make, owned?): ScheduledBackups {
+  if (owned === undefined) {
+    owned = ownedBackups(engineWith(), () => "owner");
+    void owned.write(readdirSync(path));
+  }
+  const place = new BackupDirectory(path);
+  return new ScheduledBackups({
+    clock,
+    place,
+    address: path,
+    intervalMs: HOUR,
+    keep: 2,
+    owned,
+    make: makeOne,
+  });
+}
+
+/** Starts a schedule at each of the hours, and stops it when it is idle. */
+async function runAt(hours: number[], path: string, owned): Promise<void> {
+  for (const hour of hours) {
+    const clock = new VirtualClock(START + hour * HOUR);
+    const backups = schedule(clock, path, make, owned);
+    await settled(clock);
+    backups.close();
+  }
+}
+
+const namesAt = (...hours: number[]) => hours.map((hour) => backupName(START + hour * HOUR));
 
 /** Waits until the work in progress has set its next alarm. */
 function settled(clock: VirtualClock): Promise<number> {
@@ -128,23 +160,26 @@ test("a backup name encodes its time", () => {
     assert.equal(timeOfBackup(name), undefined);
 });
 
-test("a shared log counts and removes only its own backups", async (t) => {
+test("a copied directory does not remove, replace or postpone the original's backups", async (t) => {
+  const [path, data, copied] = [1, 2, 3].map(() => temporaryDirectory(t));
+  const engine = engineWith();
+  const original = ownedBackups(engine, () => directoryOwner(data));
+  await runAt([0, 1], path, original);
+  cpSync(data, copied, { recursive: true, preserveTimestamps: true });
+  const copy = ownedBackups(engine.copy(), () => directoryOwner(copied));
+  await runAt([1, 2, 3, 4], path, copy);
+  assert.deepEqual(readdirSync(path), namesAt(0, 1, 3, 4));
+  await runAt([4.5], path, original);
+  assert.deepEqual(readdirSync(path), namesAt(1, 3, 4, 4.5));
+});
+
+test("a copy with the same owner does not remove the original's later backups", async (t) => {
   const path = temporaryDirectory(t);
-  const owner = "a".repeat(16);
-  const others = [backupName(START - 2 * HOUR), backupName(START - HOUR / 2, "b".repeat(16))];
-  for (const name of [...others, backupName(START - HOUR, owner)]) writeFileSync(join(path, name), "");
-  const clock = new VirtualClock(START);
-  const place = new BackupDirectory(path);
-  const backups = new ScheduledBackups({
-    clock,
-    place,
-    address: path,
-    intervalMs: HOUR,
-    keep: 1,
-    owner,
-    make,
-  });
-  t.after(() => backups.close());
-  await settled(clock);
-  assert.deepEqual(await place.list(), [...others, backupName(START, owner)]);
+  const engine = engineWith();
+  const original = ownedBackups(engine, () => "owner");
+  await runAt([0], path, original);
+  const copy = ownedBackups(engine.copy(), () => "owner");
+  await runAt([1, 2], path, original);
+  await runAt([3, 4, 5], path, copy);
+  assert.deepEqual(readdirSync(path), namesAt(1, 2, 4, 5));
 });

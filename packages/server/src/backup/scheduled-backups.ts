@@ -1,16 +1,19 @@
 /**
- * Creates backups at a regular interval, and removes the oldest ones. The time of the last backup is read from the backup
- * names, so no state has to survive a restart. A server that was down when a backup was due creates it at startup.
+ * Creates backups at a regular interval, and removes the oldest ones. Other backups in the same location are neither
+ * counted nor removed. A server that was down when a backup was due creates it at startup.
  */
 
 import { errorMessage, formatDuration } from "@holdfast/protocol";
 import type { PackedBackup } from "@holdfast/storage/backup";
 
 import type { Clock } from "../base/clock.ts";
-import { backupName, ownerOfBackup, timeOfBackup, type BackupPlace } from "./backup-place.ts";
+import { backupName, timeOfBackup, type BackupPlace } from "./backup-place.ts";
+import type { OwnedBackups } from "./owned-backups.ts";
 
 /** The delay before a failed backup is retried, in ms. If the backup interval is shorter, the interval is used instead. */
 const RETRY_MS = 5 * 60_000;
+/** The resolution of the time in a backup's name, in ms. */
+const NAME_RESOLUTION_MS = 1_000;
 
 export type ScheduledBackupsOptions = {
   readonly clock: Clock;
@@ -20,8 +23,7 @@ export type ScheduledBackupsOptions = {
   readonly intervalMs: number;
   /** The number of backups to keep. */
   readonly keep: number;
-  /** The fencing ID of the shared log, if there is one. Backups of other owners are neither counted nor removed. */
-  readonly owner?: string | undefined;
+  readonly owned: OwnedBackups;
   readonly make: () => Promise<PackedBackup>;
 };
 
@@ -75,16 +77,21 @@ export class ScheduledBackups {
 
   /** Creates a backup if one is due. Returns the time until the next backup is due, in ms. */
   async #makeIfDue(): Promise<number> {
-    const { clock, place, intervalMs, keep, owner, make } = this.#options;
-    const names = (await place.list()).filter((name) => ownerOfBackup(name) === owner);
+    const { clock, place, intervalMs, keep, owned, make } = this.#options;
+    const listed = await place.list();
+    if (this.#isClosed) return intervalMs;
+    const recorded = new Set(owned.read());
+    const names = listed.filter((name) => recorded.has(name));
     const now = clock.now();
     const past = names.filter((name) => (timeOfBackup(name) ?? Infinity) <= now);
     const last = past.at(-1);
     this.#state = { ...this.#state, lastAt: last === undefined ? undefined : timeOfBackup(last) };
     const dueAt = (this.#state.lastAt ?? -Infinity) + intervalMs;
     if (now < dueAt) return dueAt - now;
-    if (this.#isClosed) return intervalMs;
-    const name = backupName(now, owner);
+    const name = backupName(now);
+    if (listed.includes(name)) return NAME_RESOLUTION_MS;
+    // Record the name first, so that a crash cannot leave a backup that is never removed.
+    await owned.write([...names, name]);
     {
       await using backup = await make();
       this.#making = backup;

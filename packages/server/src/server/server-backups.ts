@@ -7,6 +7,7 @@ import type { PackedBackup } from "@holdfast/storage/backup";
 import type { Problem } from "../admin/problems.ts";
 import { backupPlace } from "../backup/backup-place.ts";
 import { backUp } from "../backup/engine-backup.ts";
+import { directoryOwner, ownedBackups, type RecordingEngine } from "../backup/owned-backups.ts";
 import { PartitionBackups, type BackedUpPartition } from "../backup/partition-backup.ts";
 import { ScheduledBackups, type BackupState } from "../backup/scheduled-backups.ts";
 import type { Clock } from "../base/clock.ts";
@@ -24,7 +25,12 @@ export class ServerBackups {
   #isMaking = false;
 
   /** Throws `config-invalid` if the destination for scheduled backups is invalid. */
-  constructor(engine: BackedUpPartition, { values, sources }: LoadedConfig, clock: Clock, owner?: string) {
+  constructor(
+    engine: BackedUpPartition & RecordingEngine,
+    { values, sources }: LoadedConfig,
+    clock: Clock,
+    fencingId?: string,
+  ) {
     this.#engine = engine;
     this.#values = values;
     const { partitions } = engine;
@@ -44,7 +50,7 @@ export class ServerBackups {
       address,
       intervalMs: values["backup.interval"],
       keep: values["backup.keep"],
-      owner,
+      owned: ownedBackups(engine, () => fencingId ?? directoryOwner(values.data)),
       make: () => this.make(),
     });
   }
