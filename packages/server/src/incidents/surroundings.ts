@@ -25,6 +25,7 @@ const PROBLEM_NAMES: Readonly<Record<string, string>> = {
   "certificate-ends": "certificate expiration",
   "outbox-history-rejected": "outbox rows rejected after a restore",
   "outbox-rows-refused": "outbox rows rejected",
+  "checkpoint-storage-unavailable": "unavailable checkpoint storage",
   "server-unfit": "unhealthy cluster member",
   "subscription-commit-fails": "Kafka offset commits failing",
   "subscription-failing": "Kafka subscription failing",

@@ -21,6 +21,7 @@ import { BUILD_ID } from "../base/build-id.ts";
 import { systemClock } from "../base/clock.ts";
 import { diskSpace } from "../base/disk-use.ts";
 import { iso } from "../base/shown-time.ts";
+import { BucketHealth } from "../cluster/bucket-health.ts";
 import { checkpointOwner, verifyCheckpoint, type CheckpointStorage } from "../cluster/checkpoint-storage.ts";
 import { Fitness, processorMs } from "../cluster/fitness.ts";
 import { forwarding, receiveForwarded, routePeerRequests } from "../cluster/forwarding.ts";
@@ -138,6 +139,7 @@ class ClusterServer implements ClusterAccess {
   readonly #node: Node;
   readonly fencingId: string;
   readonly #storage: CheckpointStorage;
+  readonly #bucket: BucketHealth | undefined;
   /** Aborts requests to the checkpoint store, which would otherwise be retried for minutes. */
   readonly #closing = new AbortController();
   readonly #checkpoints: SharedCheckpoints;
@@ -237,16 +239,11 @@ class ClusterServer implements ClusterAccess {
     const { prepared, entries, options } = parts;
     const { values } = prepared.config;
     const { log } = prepared;
-    const place = values["cluster.checkpoints"];
-    const s3 = {
-      endpoint: values["backup.endpoint"],
-      region: values["backup.region"],
-      environment: process.env,
-      signal: this.#closing.signal,
-    };
+    const { "cluster.checkpoints": place, "backup.endpoint": endpoint, "backup.region": region } = values;
+    const s3 = { endpoint, region, environment: process.env, signal: this.#closing.signal };
     const owner = checkpointOwner(values["log.url"]);
-    const bucket = place === "" ? undefined : { files: backupFiles(place, s3), owner };
-    this.#storage = { backend: entries.files, bucket };
+    this.#bucket = place === "" ? undefined : new BucketHealth(systemClock, backupFiles(place, s3));
+    this.#storage = { backend: entries.files, bucket: this.#bucket && { files: this.#bucket.files, owner } };
     this.#checkpoints = new SharedCheckpoints({
       clock: systemClock,
       storage: this.#storage,
@@ -522,7 +519,8 @@ class ClusterServer implements ClusterAccess {
       },
       backUp: () => backUp(engine, { rateMax: values["backup.rateMax"] }),
     };
-    return this.#checkpoints.keep(subject, this.#repair);
+    const stops = [this.#bucket?.watch(), this.#checkpoints.keep(subject, this.#repair)];
+    return () => stops.forEach((stop) => stop?.());
   }
 
   async checkLog(isUrgent = false): Promise<HandoverRisk | undefined> {
@@ -573,6 +571,7 @@ class ClusterServer implements ClusterAccess {
     return [
       ...(unfit === undefined ? [] : [unfitProblem(name, unfit)]),
       ...this.roster.problems(name),
+      ...(this.#bucket?.problems() ?? []),
       ...(this.#repair?.problems() ?? []),
     ];
   }
