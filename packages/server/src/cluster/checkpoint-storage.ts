@@ -45,6 +45,11 @@ export function checkpointOwner(logUrl: string): string {
   return hash("sha256", shownAddress(logUrl)).slice(0, 16);
 }
 
+/** Returns the location of one partition's checkpoints within `cluster.checkpoints`. */
+export function partitionCheckpoints(address: string, partition: number): string {
+  return `${address.replace(/\/$/, "")}/partition-${partition}`;
+}
+
 /** Two histories have different marks, so they never overwrite each other's checkpoints. */
 export function checkpointName(position: number, mark: Uint8Array, owner?: string): string {
   const suffix = owner === undefined ? "" : `-${owner}`;

@@ -19,9 +19,16 @@ import { openDataDirectory } from "@holdfast/storage/data-directory";
 import { lockDirectory, NodeDisk } from "@holdfast/storage/internals";
 import { type EntryStore, LogMovedError, NO_MARK_BYTES, SharedLog } from "@holdfast/storage/shared";
 
+import { backupFiles } from "../backup/backup-place.ts";
 import { backUp } from "../backup/engine-backup.ts";
+import type { S3Options } from "../backup/s3-address.ts";
 import { systemClock } from "../base/clock.ts";
-import { checkpointName } from "../cluster/checkpoint-storage.ts";
+import {
+  checkpointName,
+  checkpointOwner,
+  partitionCheckpoints,
+  type CheckpointStorage,
+} from "../cluster/checkpoint-storage.ts";
 import { openReplica, replicaDirectory } from "../cluster/replica.ts";
 import { Engine } from "../engine/engine.ts";
 import { identityKeyPath } from "../invoker/identity-key.ts";
@@ -39,8 +46,8 @@ const RATE_MAX = 1024 ** 4;
 /** The maximum number of attempts to take over the log. An attempt fails if the leader has just written to it. */
 const TRIES = 100;
 const NO_CHECKPOINT_HINT =
-  "This command does not read the object store in cluster.checkpoints. " +
-  "Stop one server of the cluster, and repeat the command with that server's data directory as the destination.";
+  "If the servers set cluster.checkpoints, repeat the command with that value in --checkpoints. " +
+  "Otherwise, stop one server of the cluster, and use its data directory as the destination.";
 
 /** With several partitions, `position` and `bytes` are sums. */
 export type Copied = { readonly position: number; readonly bytes: number; readonly partitions?: number };
@@ -52,6 +59,8 @@ export type CopyOptions = {
   readonly onNotice: (message: string) => void;
   /** Copies a shared log although it has already moved to another directory. */
   readonly force?: boolean;
+  /** The `cluster.checkpoints` of the source. The copy only reads from it. */
+  readonly checkpoints?: (S3Options & { readonly address: string }) | undefined;
   /** Replaces the connection to the backend in tests. */
   readonly open?: typeof openEntries;
 };
@@ -123,16 +132,10 @@ export function logExists(): HoldfastError {
 }
 
 /** Copies one log while its servers keep running, and then marks it as moved. */
-export async function copyLogToDirectory({
-  directory,
-  url,
-  onNotice,
-  placement,
-  destination = directory,
-  beforeMove,
-  force = false,
-  open = openEntries,
-}: LogCopyOptions): Promise<Copied> {
+export async function copyLogToDirectory(options: LogCopyOptions): Promise<Copied> {
+  const { directory, url, onNotice, placement, beforeMove } = options;
+  const { destination = directory, force = false, open = openEntries } = options;
+  const bucket = bucketOf(options);
   await using opened = new AsyncDisposableStack();
   const entries = reporting(await open(url, placement?.partition));
   opened.defer(() => entries.close());
@@ -162,7 +165,7 @@ export async function copyLogToDirectory({
   const store = await openReplica({
     place,
     log,
-    storage: { backend: entries.files },
+    storage: { backend: entries.files, bucket },
     onNotice,
     noCheckpointHint: NO_CHECKPOINT_HINT,
   });
@@ -189,6 +192,13 @@ export async function copyLogToDirectory({
   forgetMoved(directory);
   rmSync(claim, { force: true });
   return { position, bytes: 0 };
+}
+
+function bucketOf({ checkpoints, placement, url }: LogCopyOptions): CheckpointStorage["bucket"] {
+  if (checkpoints === undefined) return undefined;
+  const { address, ...s3 } = checkpoints;
+  const location = placement === undefined ? address : partitionCheckpoints(address, placement.partition);
+  return { files: backupFiles(location, s3), owner: checkpointOwner(url) };
 }
 
 function hasMoved({ end }: SharedLog): boolean {

@@ -2,6 +2,7 @@
 
 import type { Placement } from "@holdfast/engine";
 
+import { partitionCheckpoints } from "../cluster/checkpoint-storage.ts";
 import { identityKeyPath } from "../invoker/identity-key.ts";
 import type { Config, LoadedConfig } from "./config.ts";
 
@@ -32,8 +33,7 @@ export function partitionConfig(
       "identity.keyFile": values["identity.keyFile"] || identityKeyPath(values.data),
       "cluster.port": values["cluster.port"] && values["cluster.port"] + partition,
       "cluster.checkpoints":
-        values["cluster.checkpoints"] &&
-        `${values["cluster.checkpoints"].replace(/\/$/, "")}/partition-${partition}`,
+        values["cluster.checkpoints"] && partitionCheckpoints(values["cluster.checkpoints"], partition),
       ...own,
     },
   };

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { cpSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { join } from "node:path";
 import { it } from "node:test";
 
@@ -135,7 +137,7 @@ it("moves no log unless all can be loaded, and uses the replicas of a stopped se
   logs[1].files.clear();
   await assert.rejects(copyToDirectory(options(folder.file("empty"))), {
     code: "config-invalid",
-    hint: /Stop one server/,
+    hint: /stop one server/,
   });
   assert.deepEqual(
     (await openLogs()).map(({ end }) => end.kind),
@@ -144,6 +146,36 @@ it("moves no log unless all can be loaded, and uses the replicas of a stopped se
   await copyToDirectory(options(server));
   for (const { end } of await openLogs()) assert.deepEqual([end.kind, end.writer], ["moved", server]);
   assert.deepEqual(await increment(t, server), [2, 2]);
+});
+
+it("loads checkpoints from an object store into a new directory", async (t) => {
+  const { folder, source, logs, options, lead } = await prepare(t);
+  await copyToShared(options(source));
+  await lead();
+  const objects = new Map<string, Buffer>();
+  for (const [partition, log] of logs.entries()) {
+    for (const [name, chunks] of log.files)
+      objects.set(`shop/partition-${partition}/${name}`, Buffer.concat(chunks));
+    log.files.clear();
+  }
+  await using store = createServer((request, response) => {
+    const { pathname, searchParams } = new URL(request.url, "http://127.0.0.1");
+    const keys = [...objects.keys()].filter((key) => key.startsWith(searchParams.get("prefix")));
+    const listing = keys.map((key) => `<Contents><Key>${key}</Key></Contents>`).join("");
+    response.end(
+      objects.get(pathname.slice("/bucket/".length)) ?? `<ListBucketResult>${listing}</ListBucketResult>`,
+    );
+  });
+  await once(store.listen(0, "127.0.0.1"), "listening");
+  const checkpoints = {
+    address: "s3://bucket/shop",
+    endpoint: `http://127.0.0.1:${store.address().port}`,
+    environment: { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret" },
+  };
+  const fresh = options(folder.file("fresh"));
+  await assert.rejects(copyToDirectory(fresh), { code: "config-invalid", hint: /--checkpoints/ });
+  await copyToDirectory({ ...fresh, checkpoints });
+  assert.deepEqual(await increment(t, fresh.directory), [2, 2]);
 });
 
 it("repeats a copy that was interrupted after it had created the local log", async (t) => {

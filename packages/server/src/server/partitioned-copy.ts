@@ -133,7 +133,7 @@ async function copyPartitions(
 ): Promise<Copied> {
   const { directory, url } = options;
   const { layout } = marker;
-  // A stopped server's replicas are reused, because the backend has no checkpoints if `cluster.checkpoints` is set.
+  // A stopped server's replicas are reused, so that the copy needs no shared checkpoint.
   const generation = existsSync(partitionDirectory(directory, SHARED_GENERATION, 0))
     ? SHARED_GENERATION
     : GENERATION;

@@ -20,6 +20,11 @@ export const copy: Command = defineCommand({
     { name: "to", help: "destination: a shared log if the source is a directory, otherwise a directory" },
   ],
   options: {
+    checkpoints: {
+      type: "string",
+      value: "URL",
+      help: "the source's cluster.checkpoints: s3://bucket/prefix; uses the AWS_ variables",
+    },
     force: {
       type: "boolean",
       help: "copy a shared log again although it has moved; steps since the first copy run again",
@@ -35,7 +40,7 @@ export const copy: Command = defineCommand({
       help: "move a shared log to a data directory",
     },
   ],
-  async run({ args, options: { force }, out, environment }) {
+  async run({ args, options: { force, checkpoints }, out, environment }) {
     const [from = "", to = ""] = args;
     if (URL_FORM.test(from) === URL_FORM.test(to)) {
       throw new CliError(
@@ -48,16 +53,19 @@ export const copy: Command = defineCommand({
       );
     }
     const isToShared = URL_FORM.test(to);
-    if (isToShared && force === true)
-      throw new CliError("usage", "--force applies only if the source is a shared log", {
+    const sourceOption = force === true ? "--force" : "--checkpoints";
+    if (isToShared && (force === true || checkpoints !== undefined))
+      throw new CliError("usage", `${sourceOption} applies only if the source is a shared log`, {
         exitCode: ExitCode.usage,
-        hint: "Repeat the command without --force.",
+        hint: `Repeat the command without ${sourceOption}.`,
       });
     const directory = resolve(environment.directory, isToShared ? from : to);
     const options = {
       directory,
       url: isToShared ? to : from,
       force: force === true,
+      checkpoints:
+        checkpoints === undefined ? undefined : { address: checkpoints, environment: environment.variables },
       onNotice: (message: string) => out.note(shownLine(message)),
     };
     try {
