@@ -67,14 +67,17 @@ describe("the known keys", () => {
     assert.deepEqual([known.lacks("objects", "new-0"), known.lacks("objects", "old-7")], [false, false]);
     keys = ["kept", ...Array.from({ length: 60 }, (_, index) => `new-${index}`)];
     known.betweenCommits();
+    // The first slice reads the keys, and the second finds the end.
+    t.mock.timers.runAll();
     t.mock.timers.runAll();
     assert.ok(known.lacks("objects", "old-7"));
     assert.deepEqual([known.lacks("objects", "kept"), known.lacks("objects", "new-0")], [false, false]);
     known.close();
   });
 
-  it("normalize a key in the same way as the file", () => {
+  it("normalize a key in the same way as the file", async () => {
     const known = new KnownKeys({ readKeys: reader(() => ["svc\ufffd"]) });
+    await until(() => known.lacks("objects", "other"));
     assert.ok(!known.lacks("objects", "svc\ud800"));
   });
 });

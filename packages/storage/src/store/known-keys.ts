@@ -18,7 +18,7 @@ export const FILTERED_TABLES: readonly FilteredTable[] = ["invocations", "object
 /** The number of keys per slice. Reading a slice takes about a millisecond. */
 const SLICE_KEYS = 1_000;
 /**
- * The pause between slices, in milliseconds. With a million keys, the filter is complete within half a minute, without
+ * The pause between slices, in milliseconds. With a million keys, the filter is complete in about a minute, without
  * noticeably delaying callers.
  */
 const PAUSE_MS = 10;
@@ -28,7 +28,7 @@ const PAUSE_MS = 10;
  */
 const KEYS_BEFORE_REFILL = 2_000_000;
 
-/** Reads up to `limit` keys of a table that sort after `after`, in order. */
+/** Reads up to `limit` keys of a table that sort after `after`, in order. An empty result marks the end. */
 export type ReadKeys = (table: FilteredTable, after: string, limit: number) => readonly string[];
 
 export type KnownKeysOptions = {
@@ -116,7 +116,7 @@ class TableKeys {
     }
     for (const key of keys) this.#filter.add(key);
     const last = keys.at(-1);
-    if (last !== undefined && keys.length === SLICE_KEYS) {
+    if (last !== undefined) {
       this.#loadSoon(last);
       return;
     }

@@ -402,6 +402,8 @@ export class SqliteStore implements CheckpointStore {
   }
 
   #keysBehind(table: FilteredTable, after: string, limit: number): string[] {
+    // With a damaged key in the filter, a lookup would report the row as missing without reading the file.
+    if (table === "objects") return this.#reading({ table }, () => this.#rows.objectKeysAfter(after, limit));
     const column = columnOfKey(table);
     const sql = `SELECT ${selectKey(column)} FROM ${table} WHERE ${column} > ? ORDER BY ${column} LIMIT ?`;
     return this.#reading({ table }, () =>
