@@ -1,10 +1,21 @@
 /** Generates the tables in docs/internals/benchmarks.md from the results of one or more runs. */
 import { CONTENDER_NAMES, type ContenderName } from "../contenders/contender.ts";
-import { megabytes, ratioText, shortNumber } from "./number-text.ts";
+import { ratioText, shortNumber } from "./number-text.ts";
 import { figuresOf, scenarioLabel, type Figures, type Results, type ScenarioRecord } from "./results.ts";
-import { extraText } from "./table.ts";
 
-const DAY_CHARACTERS = "2026-03-01".length;
+/** The secondary figures that the page shows, with the text that follows each number. The result files have the others. */
+const DETAIL_LABELS: Readonly<Record<string, string>> = {
+  sleepers: "sleeping invocations",
+  stored: "stored invocations",
+  streams: "streams",
+  turns: "turns",
+  peakPerSecond: "per second at the peak",
+  residentMiB: "MiB of memory",
+  bytesOnDiskEach: "bytes on disk each",
+  answersAfterKillMs: "ms to recover from a kill",
+  takeOverMs: "ms to take over",
+  latencyMs: "ms for the slowest call",
+};
 /** Scenarios whose latency and cost are shown for every contender. */
 const IN_DETAIL = new Set(["empty @ 1", "empty @ 50", "steps-10 @ 1", "steps-10 @ 50", "payload @ 50"]);
 
@@ -70,22 +81,33 @@ function details(scenarios: readonly ScenarioRecord[]): string {
     CONTENDER_NAMES.flatMap((name) => {
       const figures = figuresFor(name, scenario);
       if (figures === undefined) return [];
-      return [[scenario.name, name, `${shortNumber(figures.median)} ${scenario.unit}`, extraText(figures)]];
+      return [[scenario.name, name, `${shortNumber(figures.median)} ${scenario.unit}`, detailsText(figures)]];
     }),
   );
   return table(["Scenario", "Contender", "Median", "Details"], rows);
 }
 
+function detailsText({ extra = {} }: Figures): string {
+  return Object.entries(DETAIL_LABELS)
+    .flatMap(([field, label]) => {
+      const value = extra[field];
+      return value === undefined ? [] : [`${shortNumber(value)} ${label}`];
+    })
+    .join(", ");
+}
+
 function machines(runs: readonly Results[]): string {
-  const rows = runs.map(({ date, quick, rounds, machine, floor, scenarios }) => [
-    date.slice(0, DAY_CHARACTERS) + (quick ? ", quick" : ""),
-    [...new Set(scenarios.map(({ name }) => name))].join(", "),
-    String(rounds),
-    `${machine.cpu}, ${machine.cores} cores, ${megabytes(machine.memoryBytes)}, ${machine.fileSystem}, Node ${machine.node}`,
-    shortNumber(machine.loadBefore),
-    `${shortNumber(floor.p50)} ms`,
-  ]);
-  return table(["Date", "Scenarios", "Rounds", "Machine", "Initial load", "`fdatasync`, p50"], rows);
+  const byMachine = Map.groupBy(
+    runs,
+    ({ machine }) => `${machine.cpu}, ${machine.cores} cores, ${machine.fileSystem}, Node ${machine.node}`,
+  );
+  const rows = [...byMachine].map(([machine, group]) => [machine, group.map(runText).join("; ")]);
+  return table(["Machine", "Scenarios (rounds)"], rows);
+}
+
+function runText({ quick, rounds, scenarios }: Results): string {
+  const names = new Set(scenarios.map(({ name }) => name));
+  return `${[...names].join(", ")} (${rounds}${quick ? ", quick" : ""})`;
 }
 
 function versions(runs: readonly Results[]): string {

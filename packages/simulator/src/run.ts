@@ -234,6 +234,7 @@ function requireNoLostSession(world: World): void {
   );
   const processes = [...world.handlers(1), ...world.handlers(2)];
   const open = processes.reduce((sum, { sessionCount }) => sum + sessionCount, 0);
+  // SDK-3: After the engine abandons an attempt, the handler process does not keep that attempt in memory.
   if (open > runningAttempts)
     throw new Error(
       `SDK-3: ${runningAttempts} attempts are running, but the handlers have ${open} open sessions`,

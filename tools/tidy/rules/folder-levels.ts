@@ -1,5 +1,5 @@
 // Enforces the layers inside packages. A directory may import only from lower layers, so it can be understood without the
-// higher ones. docs/internals/architecture.md shows the same tables.
+// higher ones. docs/internals/architecture.md shows the server's table.
 
 import { posix } from "node:path";
 
@@ -213,12 +213,8 @@ function levelOf({ workspace }: SourceFile, path: string): string | undefined {
   return path.startsWith(source) ? path.slice(source.length).split("/", 1)[0] : undefined;
 }
 
-/** Renders the tables for docs/internals/architecture.md. */
+/** Renders the server's table for docs/internals/architecture.md. */
 export function levelsDocument(): string {
-  return Object.entries(LEVELS)
-    .map(([workspace, levels]) => {
-      const rows = levels.map(([name, contents]) => `| \`${name}\` | ${contents} |`);
-      return [`| \`${workspace}/src/\` | Contents |`, "|---|---|", ...rows].join("\n");
-    })
-    .join("\n\n");
+  const rows = (LEVELS["packages/server"] ?? []).map(([name, contents]) => `| \`${name}\` | ${contents} |`);
+  return ["| `packages/server/src/` | Contents |", "|---|---|", ...rows].join("\n");
 }

@@ -1,4 +1,4 @@
-/** Checks that the work of a record depends on the record's own size, and not on the size of a backlog or a call tree. */
+/** WORK-1: The work of a record depends on the record's own size, and not on the size of a backlog or a call tree. */
 
 import { budgetOf, type RecordBody } from "@holdfast/engine";
 

@@ -1,4 +1,16 @@
-/** Checks the invariants of the log and its checkpoints: LOG-1, LOG-2, LOG-3, LOG-7, LOG-8, LOG-9 and LOG-11. */
+/**
+ * Checks the invariants of the log and its checkpoints.
+ *
+ * - LOG-1: Once the log has accepted a batch, the batch is present after every restart.
+ * - LOG-2: Log positions have no gaps after the checkpoint.
+ * - LOG-3: A batch that was missing at startup never reappears after newer batches have been accepted.
+ * - LOG-7: A checkpoint covers only durable records, and the log is never trimmed beyond the checkpoint.
+ * - LOG-8: Reads return the data that was written.
+ * - LOG-9: A server process that has been replaced by another process can neither write to the log nor send messages to
+ *   handlers.
+ * - LOG-11: Batches are appended in the order of their log positions. A retried append contains exactly the same batch as the
+ *   first try.
+ */
 
 import { kindsOf, LogShadow } from "./log-shadow.ts";
 import type { Judge, Monitor } from "./monitor.ts";

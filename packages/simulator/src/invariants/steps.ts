@@ -1,6 +1,9 @@
 /**
  * Checks steps and their external effects: INV-4, INV-5 and EXT-1. In this file, a step's key is "<invocation>:<completion
  * id>". `step-keys.ts` checks the idempotency key that a step's function passes to external systems.
+ *
+ * - INV-4: A recorded result is never recomputed, and each attempt receives the journal as it was recorded.
+ * - INV-5: Every recorded step result comes from an execution of that step.
  */
 
 import type { JournalEntry } from "@holdfast/engine";

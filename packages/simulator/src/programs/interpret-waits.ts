@@ -138,6 +138,7 @@ function checkOrder({ ctx, host }: Scope, values: readonly unknown[]): void {
   const seen = values.filter((value) => value !== TIMED_OUT);
   if (seen.some((value, index) => value !== index))
     host.violated(
+      // SIG-3: Signals with the same name arrive in order and exactly once.
       "SIG-3",
       ctx.invocationId,
       `signals were sent in the order 0, 1, 2 … but received as ${seen.join(", ")}`,
