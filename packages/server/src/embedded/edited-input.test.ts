@@ -11,7 +11,7 @@ import { Bank, FROM_FAILED, questionsOf, restart, restartFailures } from "./test
 import { rowOf, statusOf } from "./testing/semantics-harness.ts";
 
 const ORDER = { account: "ada", address: { zip: "bad", town: "Ulm" } };
-const MENDED = { ...FROM_FAILED, patch: { address: { zip: "89073" } } };
+const CORRECTED_ZIP = { ...FROM_FAILED, patch: { address: { zip: "89073" } } };
 
 /** Sets up an engine with one completed run of `order`. */
 async function ran(t, order, input = ORDER) {
@@ -81,8 +81,8 @@ const WAYS = {
 for (const [name, order] of Object.entries(WAYS)) {
   test(`the order ships to the corrected address, and the card is charged once: ${name}`, async (t) => {
     const { bank, shipped, again, id } = await ran(t, order);
-    assert.equal(await again(id, { ...MENDED, others: "keep" }), "value");
-    assert.equal(await again(id, MENDED), "value", "asking twice restarts once");
+    assert.equal(await again(id, { ...CORRECTED_ZIP, others: "keep" }), "value");
+    assert.equal(await again(id, CORRECTED_ZIP), "value", "asking twice restarts once");
     await assert.rejects(again(id, { ...FROM_FAILED, patch: { account: "bob" } }), /with a different input/);
     assert.deepEqual([bank.charged, shipped], [["ada"], [{ zip: "89073", town: "Ulm" }]]);
   });
@@ -140,7 +140,7 @@ test("calls that differ only in their inputs are not given different inputs", as
   bank.silent.add("ada");
   const id = await send(ORDER);
   await assert.rejects(
-    again(id, { action: "restart", patch: MENDED.patch }),
+    again(id, { action: "restart", patch: CORRECTED_ZIP.patch }),
     /cannot be recognized after the edit/,
   );
 });
@@ -148,7 +148,7 @@ test("calls that differ only in their inputs are not given different inputs", as
 test("a kept command with the old value is rejected, and one with a computed value pauses before anything runs", async (t) => {
   const plain = await ran(t, WAYS["a call that succeeded with the old input"]);
   await assert.rejects(
-    plain.again(plain.id, { ...MENDED, fromCommand: 1 }),
+    plain.again(plain.id, { ...CORRECTED_ZIP, fromCommand: 1 }),
     /command 1 passes a value that the edit changes/,
   );
   const computed = await ran(
@@ -160,7 +160,7 @@ test("a kept command with the old value is rejected, and one with a computed val
           await ship(ctx, address),
         ],
   );
-  assert.match(await computed.again(computed.id, MENDED), /paused|backing-off/);
+  assert.match(await computed.again(computed.id, CORRECTED_ZIP), /paused|backing-off/);
   assert.deepEqual([computed.bank.asked, computed.shipped], [["ada"], []]);
 });
 
@@ -168,17 +168,19 @@ test("one patch fixes many invocations, each keeps its other fields, and those t
   const input = z.object({ account: z.string(), address: z.object({ zip: z.string(), town: z.string() }) });
   const { engine, bank, shipped, send } = await ran(t, (given) => handler({ input }, WAYS.steps(given)));
   await send({ account: "bob", address: { zip: "bad", town: "Neu-Ulm" } });
-  const refused = await restartFailures(engine, { request: { ...MENDED, patch: { address: { zip: 5 } } } });
+  const refused = await restartFailures(engine, {
+    request: { ...CORRECTED_ZIP, patch: { address: { zip: 5 } } },
+  });
   assert.deepEqual(
     refused.failed.map(({ code }) => code),
     ["input-invalid", "input-invalid"],
   );
-  const { steps } = await restartFailures(engine, { request: MENDED, dryRun: true });
+  const { steps } = await restartFailures(engine, { request: CORRECTED_ZIP, dryRun: true });
   assert.deepEqual(
     steps.find(({ name }) => name === "ship"),
     { name: "ship", choiceName: "ship", kept: 0, again: 2, failed: 2, sameKey: 0 },
   );
-  assert.equal((await restartFailures(engine, { request: MENDED })).done, 2);
+  assert.equal((await restartFailures(engine, { request: CORRECTED_ZIP })).done, 2);
   assert.deepEqual(
     [bank.asked, shipped.map(({ town }) => town)],
     [
@@ -188,7 +190,7 @@ test("one patch fixes many invocations, each keeps its other fields, and those t
   );
 });
 
-const OTHER_ACCOUNT = { ...FROM_FAILED, patch: { account: "bob", ...MENDED.patch } };
+const OTHER_ACCOUNT = { ...FROM_FAILED, patch: { account: "bob", ...CORRECTED_ZIP.patch } };
 
 /** Each case lists what the handler does before shipping fails, the restart request, and the expected questions. */
 const UNSAFE = {
@@ -212,17 +214,17 @@ const UNSAFE = {
   ],
   "a callee would change its state again": [
     (ctx, order, { wallet }) => ctx.call(wallet.debit, order.account, order),
-    MENDED,
+    CORRECTED_ZIP,
     ["old-value: wallet/debit"],
   ],
   "a send with the old input is still to come": [
     (ctx, order, { parts }) => ctx.send(parts.charge, order, { delay: "1d" }),
-    MENDED,
+    CORRECTED_ZIP,
     ["old-value: parts/charge"],
   ],
   "what was sent has refunded its charge": [
     (ctx, order, { parts }) => ctx.send(parts.undone, order),
-    MENDED,
+    CORRECTED_ZIP,
     ["old-value: parts/undone"],
   ],
 };
@@ -239,7 +241,7 @@ for (const [name, [first, request, questions]] of Object.entries(UNSAFE)) {
 
 test("one bulk restart fixes a sender and the call it sent, and the refunded charge is repeated once", async (t) => {
   const { engine, bank } = await ran(t, beforeShipping(UNSAFE["what was sent has refunded its charge"][0]));
-  const request = { ...MENDED, others: "keep" };
+  const request = { ...CORRECTED_ZIP, others: "keep" };
   for (const done of [2, 0]) assert.equal((await restartFailures(engine, { request })).done, done);
   assert.deepEqual(bank.charged, ["ada", "ada"]);
 });
@@ -261,7 +263,7 @@ test("a failed callee that takes a different path with the edited input keeps it
     t,
     beforeShipping((ctx, order, { parts }) => ctx.call(parts.checked, order)),
   );
-  assert.equal(await again(id, MENDED), "value");
+  assert.equal(await again(id, CORRECTED_ZIP), "value");
   assert.deepEqual(bank.asked, ["ada", "post"]);
 });
 
