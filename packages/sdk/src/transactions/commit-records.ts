@@ -2,6 +2,9 @@
  * Manages the `holdfast_commits` table in the user's database. A row records that the transaction with a `deduplicate` key
  * was committed or undone. The row is written in that transaction, so it stays true when a restore removes the journal's
  * record. The ticket still rejects late executions, which makes it safe to delete an expired row.
+ *
+ * A row's ID contains no name from the code, so a renamed step still finds it. The row names the step that wrote it. Another step
+ * pauses, because a rename cannot be distinguished from two transactions that share a key by mistake.
  */
 import { decodeBase64, encodeBase64 } from "@holdfast/protocol";
 
@@ -18,7 +21,11 @@ const UNDONE = "!";
 /** A sweep deletes more rows than the transactions between two sweeps can insert. */
 const [USES_PER_SWEEP, ROWS_PER_SWEEP] = [100, 500];
 
-export type Deduplication = { readonly key: string; readonly retentionMs: number };
+export type Deduplication = {
+  readonly key: string;
+  readonly retentionMs: number;
+  readonly renamedFrom: readonly string[];
+};
 
 export type CommitState =
   | { readonly kind: "absent" | "undone" }
@@ -30,18 +37,18 @@ export class CommitRecord {
   readonly #plan: TransactionPlan;
   readonly #table: string;
   readonly #id: string;
-  readonly #retentionMs: number;
+  readonly #options: Deduplication;
 
-  private constructor(plan: TransactionPlan, table: string, id: string, retentionMs: number) {
+  private constructor(plan: TransactionPlan, table: string, id: string, options: Deduplication) {
     this.#plan = plan;
     this.#table = table;
     this.#id = id;
-    this.#retentionMs = retentionMs;
+    this.#options = options;
   }
 
   /** Call this outside a transaction, because it may create the table. */
-  static async open(plan: TransactionPlan, { key, retentionMs }: Deduplication): Promise<CommitRecord> {
-    const { db, name, session } = plan;
+  static async open(plan: TransactionPlan, options: Deduplication): Promise<CommitRecord> {
+    const { db, session } = plan;
     const { home } = await defaultsOf(db);
     const table = home === null ? TABLE : `${quoteName(db, home)}.${TABLE}`;
     if (!useCounts.has(db)) await ensureTable(db, table);
@@ -49,13 +56,11 @@ export class CommitRecord {
     if (uses % USES_PER_SWEEP === 0) deleteExpired(db, table).catch(leaveRows);
     useCounts.set(db, uses + 1);
     // The list and its hash are a stored format.
-    const { scope = "", service, key: objectKey, handler } = session.start;
-    const identity = new TextEncoder().encode(
-      JSON.stringify([scope, service, objectKey, handler, name, key]),
-    );
+    const { scope = "", key: objectKey } = session.start;
+    const identity = new TextEncoder().encode(JSON.stringify([scope, objectKey, options.key]));
     const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", identity));
     const id = Array.from(digest, (byte) => byte.toString(16).padStart(2, "0")).join("");
-    return new CommitRecord(plan, table, id, retentionMs);
+    return new CommitRecord(plan, table, id, options);
   }
 
   /** Waits for other transactions with this key, and blocks later ones until `tx` ends. A missing row is inserted as expired. */
@@ -63,7 +68,7 @@ export class CommitRecord {
     const { db } = this.#plan;
     const upsert = this.#upsert(`expires_ms = ${TABLE}.expires_ms`);
     if (db.dialect !== "mysql")
-      return this.#stateOf(await db.query(`${upsert} RETURNING ${currentResult()}`, tx));
+      return this.#stateOf(await db.query(`${upsert} RETURNING step, ${currentResult()}`, tx));
     await db.query(upsert, tx);
     return this.#stateOf(await db.query(`${this.#select()} FOR UPDATE`, tx));
   }
@@ -94,8 +99,12 @@ export class CommitRecord {
   }
 
   async #write(result: string, tx: unknown): Promise<void> {
-    const expiresMs = Math.min(Date.now() + this.#retentionMs, Number.MAX_SAFE_INTEGER);
-    await this.#plan.db.query(this.#upsert(`expires_ms = ${expiresMs}, result = '${result}'`), tx);
+    const expiresMs = Math.min(Date.now() + this.#options.retentionMs, Number.MAX_SAFE_INTEGER);
+    const step = encodeBase64(new TextEncoder().encode(this.#stepPath()));
+    await this.#plan.db.query(
+      this.#upsert(`expires_ms = ${expiresMs}, step = '${step}', result = '${result}'`),
+      tx,
+    );
   }
 
   /** Unlike an UPDATE, an upsert never scans a small table, which would conflict with unrelated transactions. */
@@ -106,20 +115,38 @@ export class CommitRecord {
   }
 
   #select(): string {
-    return `SELECT ${currentResult()} FROM ${this.#table} WHERE id = '${this.#id}'`;
+    return `SELECT step, ${currentResult()} FROM ${this.#table} WHERE id = '${this.#id}'`;
   }
 
   #location(): ValuePlace {
     return { kind: "step", journal: this.#id, completionId: 0 };
   }
 
+  #stepPath(): string {
+    const { session, name } = this.#plan;
+    return `${session.start.service}/${session.start.handler}/${name}`;
+  }
+
+  #requireSameStep(writer: string): void {
+    if (writer === this.#stepPath() || this.#options.renamedFrom.includes(writer)) return;
+    const quoted = JSON.stringify(writer);
+    throw new PauseError(
+      `the deduplicate key of transaction ${JSON.stringify(this.#stepPath())} was already committed by ${quoted}. ` +
+        `If you renamed that transaction, add renamedFrom: ${quoted} to deduplicate. Otherwise, give this transaction its own key. Then resume the invocation.`,
+    );
+  }
+
   #stateOf(rows: readonly unknown[]): CommitState {
-    const { result } = (firstRow(rows) ?? { result: null }) as { readonly result?: unknown };
+    const { result, step } = (firstRow(rows) ?? { result: null }) as {
+      readonly result?: unknown;
+      readonly step?: string | null;
+    };
     if (result === null) return { kind: "absent" };
     if (result === UNDONE) return { kind: "undone" };
     const bytes = typeof result === "string" ? decodeBase64(result) : undefined;
     if (bytes === undefined)
       throw new UsageError(`A row in ${TABLE} has an invalid value in its "result" column.`);
+    this.#requireSameStep(new TextDecoder().decode(decodeBase64(step ?? "")));
     return { kind: "committed", value: this.#plan.session.environment.codec.decode(bytes, this.#location()) };
   }
 }
@@ -138,7 +165,7 @@ async function ensureTable(db: DatabaseAdapter<unknown>, table: string): Promise
     );
   if (await exists()) return;
   const [text, engine] = db.dialect === "mysql" ? ["longtext", " ENGINE=InnoDB"] : ["text", ""];
-  const columns = `id varchar(64) PRIMARY KEY, expires_ms bigint NOT NULL, result ${text}, UNIQUE (expires_ms, id)`;
+  const columns = `id varchar(64) PRIMARY KEY, expires_ms bigint NOT NULL, step text, result ${text}, UNIQUE (expires_ms, id)`;
   try {
     await db.query(`CREATE TABLE IF NOT EXISTS ${table} (${columns})${engine}`);
   } catch (error) {

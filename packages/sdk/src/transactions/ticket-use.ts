@@ -124,7 +124,7 @@ async function earlierCommit(use: TicketUse, error: unknown): Promise<CommitStat
   try {
     return use.isUndo === true ? undefined : await (await use.openRecord?.())?.read();
   } catch (cause) {
-    throw unverified(error, cause);
+    throw isPauseError(cause) ? cause : unverified(error, cause);
   }
 }
 

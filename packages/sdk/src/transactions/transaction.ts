@@ -48,9 +48,14 @@ export interface TransactionOptions<Tx, Output> extends Limits {
   readonly readOnly?: boolean;
   /**
    * Records the commit in your database for `retention`. During that time, this step returns the recorded result for the same
-   * `key` instead of committing again, even after Holdfast is restored from a backup. Derive `key` from the input.
+   * `key` instead of committing again, even after Holdfast is restored from a backup. Derive `key` from the input, and give
+   * each transaction its own prefix. After a rename, set `renamedFrom` to the former `"service/handler/step"`.
    */
-  readonly deduplicate?: { readonly key: string; readonly retention: Duration };
+  readonly deduplicate?: {
+    readonly key: string;
+    readonly retention: Duration;
+    readonly renamedFrom?: string | readonly string[];
+  };
   /** Runs exactly once when the invocation fails or is cancelled, and only if the transaction was committed. */
   readonly undo?: TransactionUndo<Tx, Output> | (Limits & { readonly run: TransactionUndo<Tx, Output> });
 }
@@ -123,7 +128,7 @@ const OPTIONS: OptionNames<Options> = {
   undo: RUN_OPTIONS.undo,
   isolationLevel: true,
   readOnly: true,
-  deduplicate: { key: true, retention: true },
+  deduplicate: { key: true, retention: true, renamedFrom: true },
 };
 
 function optionsFrom(given: object | undefined): Options {
@@ -140,11 +145,16 @@ function optionsFrom(given: object | undefined): Options {
   return options;
 }
 
-function deduplicationFrom({ key, retention }: NonNullable<Options["deduplicate"]>): Deduplication {
+function deduplicationFrom({
+  key,
+  retention,
+  renamedFrom = [],
+}: NonNullable<Options["deduplicate"]>): Deduplication {
   const retentionMs = milliseconds(retention, "retention of deduplicate") ?? 0;
-  if (typeof key === "string" && key !== "" && retentionMs > 0) return { key, retentionMs };
+  if (typeof key === "string" && key !== "" && retentionMs > 0)
+    return { key, retentionMs, renamedFrom: [renamedFrom].flat() };
   throw new UsageError(
-    'deduplicate requires a nonempty string key and a retention: { key: order.id, retention: "8d" }.',
+    'deduplicate requires a nonempty string key and a retention: { key: "debit:" + order.id, retention: "8d" }.',
   );
 }
 

@@ -141,9 +141,24 @@ export function restoredDatabaseContract(kind) {
       assert.equal(await (await restore("completed")).attach(), "paid");
     });
 
-    it("separates the keys of steps, and ignores and deletes expired commits", async (t) => {
+    it("pauses a renamed transaction until it declares its former name", async (t) => {
+      const { db, book, ledger, outcome } = await openShop(t, server);
+      const pay = (name, renamedFrom?) =>
+        outcome((ctx) =>
+          transaction(ctx, db, name, (tx) => book(tx, 5).then(() => name), {
+            deduplicate: { ...deduplicate, renamedFrom },
+          }),
+        );
+      await pay("payer's debit");
+      assert.match(await pay("charge"), /^paused: .*renamedFrom: "shop\/pay\/payer's debit"/);
+      assert.match(await pay("charge", "shop/other/payer's debit"), /^paused: /);
+      assert.equal(await pay("charge", "shop/pay/payer's debit"), "payer's debit");
+      assert.deepEqual(await ledger(), [5]);
+    });
+
+    it("separates keys, and ignores and deletes expired commits", async (t) => {
       const { db, pool, run, book, ledger, outcome } = await openShop(t, server);
-      const pay = (name, cents, database = db, options = { deduplicate }) =>
+      const pay = (name, cents, database = db, options = { deduplicate: { ...deduplicate, key: name } }) =>
         outcome((ctx) => transaction(ctx, database, name, (tx) => book(tx, cents), options));
       await pay("debit", 1);
       await pay("credit", 2);
