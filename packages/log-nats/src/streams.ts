@@ -112,14 +112,14 @@ async function find(connection: Connection, stream: string, tries = TRIES): Prom
     if (codeOf(error) === STREAM_NOT_FOUND) return undefined;
     // Requests for a stream that has no leader yet get no response.
     if (isTimeout(error) && tries > 1) return find(connection, stream, tries - 1);
-    if (DISABLED.has(codeOf(error) ?? 0) || /jetstream is not enabled/i.test(String(error)))
+    if (DISABLED.has(codeOf(error) ?? 0) || (error as Error).name === "JetStreamNotEnabled")
       throw new Error("JetStream is not enabled on the NATS servers: start them with -js", { cause: error });
     throw error;
   }
 }
 
 function isTimeout(error: unknown): boolean {
-  return /timeout/i.test(String(error));
+  return (error as Error).name === "TimeoutError";
 }
 
 type Configuration = Partial<StreamConfig> & { readonly name: string; readonly subjects: [string] };

@@ -134,7 +134,9 @@ export class Connection {
     const opening = this.#client;
     try {
       const client = await opening;
-      return await within(timeoutMs, ask(client, text, values));
+      return await within(timeoutMs, ask(client, text, values)).catch((error: unknown) => {
+        throw classifyError(client, error);
+      });
     } catch (error) {
       // A statement that the database rejected leaves the connection usable.
       const code = codeOf(error);
@@ -164,7 +166,7 @@ export class Connection {
         return client;
       } catch (error) {
         // Report any other error in preference to the read-only error, which does not explain why the other hosts failed.
-        if (reason === undefined || (error as Error).message !== TAKES_NO_WRITES) reason = error;
+        if (reason === undefined || !(error instanceof ReadOnlyError)) reason = error;
       }
     }
     throw reason;
@@ -186,8 +188,9 @@ export class Connection {
       }
       await requireWrites(client);
     } catch (error) {
+      const reason = classifyError(client, error);
       endAtOnce(client);
-      throw error;
+      throw reason;
     }
     this.localAddress = socketOf(client)?.localAddress ?? this.localAddress;
     return client;
@@ -265,7 +268,7 @@ async function isDirect(client: Client): Promise<boolean> {
 /** Rejects if this database cannot currently make writes durable. */
 async function requireWrites(client: Client): Promise<void> {
   const [mode] = await within(CONNECT_MS, ask(client, "SHOW transaction_read_only", []));
-  if (mode?.[0] === "on") throw new UnavailableError(TAKES_NO_WRITES);
+  if (mode?.[0] === "on") throw new ReadOnlyError(TAKES_NO_WRITES);
   for (let waitedMs = 0; ; waitedMs += STUCK_MS) {
     const [isStuck] = await within(CONNECT_MS, ask(client, IS_STUCK, [])).catch((error: unknown) => {
       // Some administrators revoke access to `pg_stat_activity`.
@@ -284,6 +287,14 @@ async function requireWrites(client: Client): Promise<void> {
 /** A failure that may be temporary. The Holdfast server recognizes this error by its `name`, and retries. */
 class UnavailableError extends Error {
   override readonly name = "LogUnavailableError";
+}
+
+class ReadOnlyError extends UnavailableError {}
+
+/** The driver's errors for a lost connection and for a connection timeout have no code, so the socket's state identifies them. */
+function classifyError(client: Client, error: unknown): unknown {
+  const isLost = error instanceof Error && !("code" in error) && socketOf(client)?.readable === false;
+  return isLost ? new UnavailableError(error.message, { cause: error }) : error;
 }
 
 /** Wraps bytes in a Buffer, because the driver sends other arrays as text. */

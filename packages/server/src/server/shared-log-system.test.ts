@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:net";
 import { test } from "node:test";
 
 import type { HoldfastError } from "@holdfast/protocol";
 
-import { hintOn, openEntries } from "./shared-log-system.ts";
+import { hintOn, isUnreachable, LogUnreachableError, openEntries } from "./shared-log-system.ts";
 
 test("a rejection by the log's backend comes with a suggested fix", () => {
   for (const [error, hint] of [
@@ -23,4 +25,30 @@ test("an address with an unknown scheme is rejected without being shown", async 
       openEntries(address),
       ({ message }: HoldfastError) => message === "log.url must start with postgres://, mysql:// or nats://",
     );
+});
+
+test("the words in an error do not make a backend unreachable", async () => {
+  assert.equal(isUnreachable({ code: "3D000", message: 'database "standby" does not exist' }), false);
+  assert.equal(isUnreachable({ name: "ConnectionError", cause: { code: "ENOENT" } }), false);
+  assert.equal(isUnreachable({ code: "55P03", message: "Zeitüberschreitung" }), true);
+});
+
+test("a backend that closes, ignores or rejects connections is unreachable", async (t) => {
+  const check = async (scheme: string, fault: string): Promise<void> => {
+    const server = createServer((socket) => {
+      t.after(() => socket.destroy());
+      socket.on("error", () => {}).resume();
+      if (fault === "closes") socket.end();
+    }).listen(0, "127.0.0.1");
+    t.after(() => server.close());
+    await once(server, "listening");
+    const address = `${scheme}://user:password@127.0.0.1:${server.address().port}/log`;
+    if (fault === "rejects") server.close();
+    await assert.rejects(openEntries(address), LogUnreachableError, `${scheme} ${fault}`);
+  };
+  await Promise.all(
+    ["postgres", "mysql", "nats"].flatMap((scheme) =>
+      ["closes", "ignores", "rejects"].map((fault) => check(scheme, fault)),
+    ),
+  );
 });

@@ -49,9 +49,28 @@ const UNAVAILABLE = "LogUnavailableError";
 /** The name of their error for a problem that an operator must fix. That error has a `hint`. */
 const SETUP = "LogSetupError";
 
-/** Matches driver errors for a backend that does not respond, is still starting or has no leader. */
-const NO_ANSWER =
-  /ECONN|ETIMEDOUT|EHOST|ENET|ENOTFOUND|EAI_AGAIN|EPIPE|57P0|Timeout|timed? ?out|refused|terminated|closed|standby|no responders|unavailable/i;
+/** The error codes and error names for a backend that does not respond, is still starting or has no leader. */
+const UNREACHABLE: ReadonlySet<unknown> = new Set(
+  Object.values({
+    holdfast: [UNAVAILABLE],
+    socket: ["ECONNREFUSED", "ECONNRESET", "ECONNABORTED", "ETIMEDOUT", "EPIPE"],
+    network: ["EHOSTUNREACH", "EHOSTDOWN", "ENETUNREACH", "ENETDOWN", "ENETRESET", "ENOTFOUND", "EAI_AGAIN"],
+    postgresShutdown: ["57P01", "57P02", "57P03", "57P05"],
+    postgresBusy: ["53300", "55P03", "57014"],
+    // PgBouncer reports all of its errors as 08P01, so a rejected login cannot be distinguished from an outage.
+    postgresConnection: ["08000", "08001", "08003", "08006", "08P01"],
+    mysql: ["PROTOCOL_CONNECTION_LOST", "PROTOCOL_SEQUENCE_TIMEOUT"],
+    nats: ["TimeoutError", "NoResponders", "ClosedConnectionError", 10_008],
+  }).flat(),
+);
+
+export function isUnreachable(error: unknown): boolean {
+  const { code, name, cause } = Object(error) as NodeJS.ErrnoException;
+  // The NATS client also wraps permanent failures, such as an unreadable certificate, in these errors.
+  if (name === "ConnectionError" || name === "RequestError")
+    return cause === undefined || isUnreachable(cause);
+  return UNREACHABLE.has(code) || UNREACHABLE.has(name);
+}
 
 /** Suggested fixes, selected by the error code of the driver or of Node. */
 const HINTS: ReadonlyArray<readonly [RegExp, string]> = [
@@ -148,10 +167,10 @@ export async function openEntries(
       throw invalid(`The driver for ${system.name} is not installed`, `Run: npm install ${system.packages}`);
     if (error instanceof HoldfastError || error instanceof LogUnreachableError) throw error;
     const reason = reasonOf(error);
-    const { code, name, hint = "" } = error as NodeJS.ErrnoException & { readonly hint?: string };
+    const { name, hint = "" } = error as NodeJS.ErrnoException & { readonly hint?: string };
     const message = `The shared log in ${system.name} cannot be opened: ${reason}`;
     if (name === SETUP) throw invalid(message, hint);
-    if (name === UNAVAILABLE || NO_ANSWER.test(`${code} ${name} ${reason}`))
+    if (isUnreachable(error))
       throw new LogUnreachableError(`The shared log in ${system.name} is unreachable: ${reason}`, {
         cause: error,
       });
