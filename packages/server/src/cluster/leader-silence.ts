@@ -45,6 +45,18 @@ export class LeaderSilence {
     return this.#options.clock.elapsed() - (this.#pausedAt ?? this.#entryAt);
   }
 
+  /** Returns a warning for a takeover from a responsive leader that could not store a large entry. */
+  slowEntryWarning(): string | undefined {
+    const { clock, takeOverMs } = this.#options;
+    const { at = 0, bytes = 0 } = this.#appending ?? {};
+    if (bytes / BYTES_PER_MS < RETRY_MS || clock.elapsed() - at >= takeOverMs) return undefined;
+    return (
+      `The leader could not store a log entry of ${bytes} bytes in ${Math.round(this.ms / 1_000)} seconds, so this server has taken over. ` +
+      "A step with a result of that size runs again, until retry.crashesMax takeovers pause its invocation. " +
+      "Reduce the size of the value, or use a backend that writes at least 2 MB per second"
+    );
+  }
+
   /** Restarts the timeout, because the leader probably could not write either. */
   recordPause(): void {
     this.#pausedAt = this.#options.clock.elapsed();

@@ -256,3 +256,25 @@ it("a leader that cannot verify its log hands over only if it is unfit", async (
   health.unfit = "its process is stalled";
   assert.equal(await member.handOver(), true);
 });
+
+for (const bytes of [100, 3_000_000])
+  it(`a takeover during an append of ${bytes} bytes counts as a crash, and reports only a large entry`, async () => {
+    const memory = new EntryMemory();
+    const leader = await openLog(memory, "two 10.0.0.2:1");
+    await leader.lead();
+    const warnings: string[] = [];
+    const { promise: hasCrashed, resolve } = Promise.withResolvers<boolean>();
+    const member = memberOn(memory, {
+      openStandby: async (log) => {
+        await append(leader);
+        return { ...standbyOn(log), lead: async (isCrash) => resolve(isCrash) };
+      },
+      askLeader: async () => bytes,
+      onWarning: (message) => warnings.push(message),
+    });
+    await member.start();
+    await hasCrashed;
+    await member.close();
+    assert.equal(await hasCrashed, true);
+    assert.match(warnings.join(), bytes === 100 ? /^$/ : /entry of 3000000 bytes.*2 MB per second/);
+  });

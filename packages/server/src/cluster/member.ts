@@ -302,7 +302,11 @@ export class Member {
         this.#note(undefined);
         const overdueMs = silence.ms - timeoutMs;
         const isDue = overdueMs >= UNFIT_MS || (overdueMs >= 0 && whyUnfit() === undefined);
-        if (isDue && clock.elapsed() >= this.#restUntil && (await log.lead())) return end;
+        const warning = silence.slowEntryWarning();
+        if (isDue && clock.elapsed() >= this.#restUntil && (await log.lead())) {
+          if (warning !== undefined) this.#options.onWarning(warning);
+          return end;
+        }
       } catch (error) {
         if (isLasting(error) || error instanceof LogTrimmedError) throw error;
         this.#note(error);
