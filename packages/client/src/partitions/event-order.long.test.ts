@@ -121,20 +121,43 @@ async function holdStep(t, emitted: typeof paid) {
   return { ...served, invocationId, charge, release };
 }
 
-it("does not repeat a held step after a graceful shutdown", async (t) => {
-  const { stop, start, charge, release } = await holdStep(t, viewed);
+it("does not repeat a held step if its event is delivered during a graceful shutdown", async (t) => {
+  const { servers, stop, start, charge, release } = await holdStep(t, viewed);
+  const { engine } = servers[1];
+  const drain = engine.drain.bind(engine);
+  t.mock.method(engine, "drain", () => {
+    servers[2].engine.links.isPostponing = false;
+    return drain(20_000);
+  });
   await stop(1);
   await start(1);
   await release();
   assert.equal(charge.mock.callCount(), 1);
 });
 
-it("does not let a call overtake a cancelOn event during a graceful shutdown", async (t) => {
-  const { servers, invocationId, stop, start, release } = await holdStep(t, paid);
-  const commandCount = () => servers[1].engine.tables.invocations.get(invocationId).commandCount;
-  const before = commandCount();
-  await stop(1);
-  await start(1);
-  assert.equal(commandCount(), before);
-  assert.equal(await release(), "reminded");
+for (const [kind, emitted] of Object.entries({ "a cancelOn": paid, "an ordinary": viewed }))
+  it(`does not let a call overtake ${kind} event during a shutdown, and reports the held step`, async (t) => {
+    const { servers, invocationId, lines, stop, start, release } = await holdStep(t, emitted);
+    const commandCount = () => servers[1].engine.tables.invocations.get(invocationId).commandCount;
+    const before = commandCount();
+    await stop(1);
+    await start(1);
+    assert.equal(commandCount(), before);
+    assert.ok(JSON.stringify(lines).includes(`${invocationId} was not recorded`));
+    assert.equal(await release(), "reminded");
+  });
+
+it("pauses an invocation with a held step only after its event is delivered", async (t) => {
+  const { servers, invocationId: id } = await holdStep(t, viewed);
+  const { engine } = servers[1];
+  const row = () => engine.tables.invocations.get(id);
+  const before = row().commandCount;
+  await assert.rejects(engine.propose({ kind: "pause", id }), { code: "partition-unavailable" });
+  assert.deepEqual([row().status, row().commandCount], ["running", before]);
+  const whenFlushed = engine.links.whenFlushed.bind(engine.links);
+  t.mock.method(engine.links, "whenFlushed", () => whenFlushed(20_000));
+  const pausing = engine.propose({ kind: "pause", id });
+  servers[2].engine.links.isPostponing = false;
+  await pausing;
+  assert.deepEqual([row().status, row().commandCount], ["paused", before + 2]);
 });

@@ -61,3 +61,10 @@ export async function whenConfigured(links: PartitionLinks, outcome: Outcome): P
   const hint = "They apply the change as soon as they are available. Run holdfast health to find the cause.";
   throw new HoldfastError("outcome-unknown", {}, { message, hint });
 }
+
+export function warnOfHeldSteps(ids: readonly string[], warn: (message: string) => void): void {
+  for (const id of ids)
+    warn(
+      `A step of invocation ${id} was not recorded before the shutdown and can run again. A step can be held until the earlier events of its handler have reached all partitions`,
+    );
+}

@@ -59,7 +59,7 @@ import type { Code, EngineAccess, EngineHealth } from "./engine-access.ts";
 import { healthOf } from "./engine-health.ts";
 import { defaultEngineLimits, type EngineLimits } from "./engine-limits.ts";
 import type { EngineOptions, EngineOutside } from "./engine-options.ts";
-import { openLinks, requirePlacement, whenConfigured } from "./engine-partitions.ts";
+import { openLinks, requirePlacement, warnOfHeldSteps, whenConfigured } from "./engine-partitions.ts";
 import { createRetention, localDiskSpace, measureUsage } from "./engine-retention.ts";
 import { readEngineSettings, type EngineSettings } from "./engine-settings.ts";
 import { tracerOf } from "./engine-tracer.ts";
@@ -73,6 +73,7 @@ import {
 } from "./measure.ts";
 import { KeylessEventWarning, warnOfMissingEventKey, warnOfMissingKey } from "./missing-key-warning.ts";
 import type { PartitionCalls } from "./partition-calls.ts";
+import { pauseRejection, preparePause, waitForEvents } from "./prepare-pause.ts";
 import { SpareTime } from "./spare-time.ts";
 import { StartGate } from "./start-gate.ts";
 
@@ -272,19 +273,22 @@ export class Engine implements EngineAccess {
   }
 
   propose(body: RecordBody, documents?: readonly DocumentChange[]): Promise<Outcome> {
-    this.#beforeProposal(body);
     const { links } = this;
+    if (!this.#prepare(body)) return waitForEvents(links).then(() => this.propose(body, documents));
     let outcome = this.#processor.propose(body, documents);
     if (links !== undefined && isConfigurationRecord(body) && !("dryRun" in body && body.dryRun))
       outcome = outcome.then((own) => whenConfigured(links, own));
     return this.#tracer === undefined ? outcome : this.#tracer.proposing(body, outcome);
   }
 
-  #beforeProposal(body: RecordBody): void {
-    if (body.kind === "pause") this.#beforePause(body.id);
-    if (body.kind !== "invoke") return;
+  /** Returns false if the record must wait for the event barrier. */
+  #prepare(body: RecordBody): boolean {
+    if (body.kind === "pause")
+      return this.#processor.refusalOf(body) !== undefined || preparePause(this.#invoker, body.id);
+    if (body.kind !== "invoke") return true;
     const { onWarning, onOptionWarning = onWarning } = this.#options;
     warnOfWorkflowReplace(body.target, body.extras?.queueing, onOptionWarning);
+    return true;
   }
 
   submit(
@@ -293,7 +297,7 @@ export class Engine implements EngineAccess {
     urgency?: Urgency,
     documents?: readonly DocumentChange[],
   ): void {
-    this.#beforeProposal(body);
+    if (!this.#prepare(body)) throw pauseRejection();
     const tracer = this.#tracer;
     const told =
       tracer === undefined
@@ -303,17 +307,6 @@ export class Engine implements EngineAccess {
             done(outcome);
           };
     this.#processor.submitFromOutside(body, told, urgency, documents);
-  }
-
-  /**
-   * Prepares for a pause by stopping the attempt from starting more steps, and recording the steps that have started. A
-   * pause rejects the attempt's later messages immediately, but aborts the attempt only once the pause is durable. Without
-   * this call, a step that started in between would not be recorded, so a cancellation could not undo it.
-   */
-  #beforePause(id: string): void {
-    if (this.#processor.refusalOf({ kind: "pause", id }) !== undefined) return;
-    this.#invoker.askToSuspend(id, true);
-    this.#invoker.flushAttempt(id);
   }
 
   whenDurable(tell: () => void, refuse: (error: HoldfastError) => void): void {
@@ -559,17 +552,20 @@ export class Engine implements EngineAccess {
    * the process crashes without calling this.
    */
   async close(): Promise<void> {
-    for (const part of [this.links, this.#retention, this.bodies, this.verifications]) part?.close();
-    const { drainMs = 0 } = this.#options;
+    for (const part of [this.#retention, this.bodies, this.verifications]) part?.close();
+    const { drainMs = 0, onWarning } = this.#options;
     if (drainMs > 0 && (this.#invoker.runningCount > 0 || this.#invoker.isRecording))
-      await this.#drain(drainMs);
+      await this.drain(drainMs);
+    if (this.links !== undefined) warnOfHeldSteps(this.#invoker.idsWithUnrecordedSteps(), onWarning);
+    this.links?.close();
     this.#gate?.close();
     this.#invoker.close();
     for (const { wire } of this.#wires.values()) wire.close();
     await this.#processor.close();
   }
 
-  #drain(ms: number): Promise<void> {
+  /** See `Invoker.drain`. */
+  drain(ms: number): Promise<void> {
     const isShared = this.#options.log.isShared === true;
     return this.#invoker.drain({ ms, handOverMs: isShared ? Math.min(ms, SHARED_HAND_OVER_MS) : ms }, () => {
       // Keep the heartbeat going, or another server would take over before the results are recorded.

@@ -196,17 +196,6 @@ export class AttemptSession {
     );
   }
 
-  /**
-   * True if a shutdown must record the pending steps, even though earlier commands then pass the event barrier. A step would
-   * otherwise run again. That is still preferable to overtaking a `cancelOn` event, which would cancel the handler's new calls.
-   */
-  mustRecordSteps(tables: Tables): boolean {
-    const row = this.rowIn(tables);
-    if (row === undefined || !this.hasPendingStep) return false;
-    const commands = [...tables.journal(row), ...this.#pending.flatMap(({ messages }) => messages)];
-    return this.barrier?.hasCancellingEvent(commands) === false;
-  }
-
   discardPending(): void {
     this.#pending.length = 0;
   }

@@ -153,7 +153,11 @@ export class Invoker implements AttemptEffects {
   get isRecording(): boolean {
     if (!this.#dirty.isEmpty || this.#continued.size > 0) return true;
     // The event barrier holds the remaining messages. A replay reproduces all of them, except for the results of steps.
-    return Array.from(this.#unrecorded.values()).some(({ hasPendingStep }) => hasPendingStep);
+    return this.idsWithUnrecordedSteps().length > 0;
+  }
+
+  idsWithUnrecordedSteps(): string[] {
+    return Array.from(this.#unrecorded.values()).flatMap((each) => (each.hasPendingStep ? [each.id] : []));
   }
 
   /** See `EngineAccess.askWhatFor`. */
@@ -223,7 +227,9 @@ export class Invoker implements AttemptEffects {
     else if (this.#attempts.get(effect.id)?.rowIn(tables) !== undefined)
       session?.deliver(withListItems(tables, effect.entry, true));
     // A cancel does not interrupt an undo that is running after a failure.
-    if (isCancel(effect.entry) && !this.#isUndoing(effect.id)) session?.interrupt?.();
+    if (!isCancel(effect.entry)) return;
+    const row = tables.invocations.get(effect.id);
+    if (row === undefined || !isUndoing(row)) session?.interrupt?.();
   }
 
   #session(id: string, attempt: number): Session | undefined {
@@ -342,14 +348,16 @@ export class Invoker implements AttemptEffects {
     this.#dirty.add(attempt, attempt.meter);
   }
 
-  /** Proposes the messages of an invocation's attempt up to its latest step, regardless of the budget of the tick. */
-  flushAttempt(id: string): void {
+  /** Proposes an attempt's messages up to its latest step, regardless of the tick's budget. Returns false if a step is held. */
+  flushAttempt(id: string): boolean {
     this.#attempts.get(id)?.listener?.flush();
     const attempt = this.#unrecorded.get(id);
-    // A started step must be recorded so that it can be undone, even if earlier messages then pass the event barrier.
-    if (attempt === undefined || (!attempt.hasPendingStep && this.#isHeld(attempt))) return;
-    do this.#submitNext(attempt);
-    while (attempt.hasPendingStep);
+    if (attempt === undefined) return true;
+    do {
+      if (this.#isHeld(attempt)) return !attempt.hasPendingStep;
+      this.#submitNext(attempt);
+    } while (attempt.hasPendingStep);
+    return true;
   }
 
   #handleLosses(): void {
@@ -534,11 +542,6 @@ export class Invoker implements AttemptEffects {
     this.#loseAfterMessages(attempt, timeoutLoss(step, attempt.timeouts.abortTimeoutMs));
   }
 
-  #isUndoing(id: string): boolean {
-    const row = this.#options.tables.invocations.get(id);
-    return row !== undefined && isUndoing(row);
-  }
-
   /**
    * Delays new attempts for up to `ms`, until no step is running. If it returns true, they stay delayed, and the caller must
    * close the engine. Otherwise, work continues and no step was interrupted.
@@ -556,7 +559,8 @@ export class Invoker implements AttemptEffects {
    * `goesOn` is called on every poll and returns false if results can no longer be recorded.
    */
   async drain({ ms, handOverMs }: DrainTimes, goesOn: () => boolean): Promise<void> {
-    const { clock, tables } = this.#options;
+    if (this.#closed) return;
+    const { clock } = this.#options;
     this.#isDraining = true;
     const began = clock.elapsed();
     for (const attempt of this.#attempts.values()) {
@@ -575,11 +579,8 @@ export class Invoker implements AttemptEffects {
       if (!isRecording() && !Array.from(this.#attempts.values()).some(isAwaited)) break;
       await new Promise<void>((resolve) => void clock.after(DRAIN_LOOK_MS, resolve));
     }
-    if (!goesOn()) return;
     // The last attempt may have ended in this tick, and closing without a flush would drop its results.
-    this.flush();
-    for (const attempt of Array.from(this.#unrecorded.values()))
-      if (attempt.mustRecordSteps(tables)) this.flushAttempt(attempt.id);
+    if (goesOn()) this.flush();
   }
 
   close(): void {

@@ -7,7 +7,7 @@
  */
 
 import type { Invocation, Tables } from "@holdfast/engine";
-import { decodeMessage, MessageType } from "@holdfast/protocol";
+import { MessageType } from "@holdfast/protocol";
 
 import type { FlushQueue } from "./flush-queue.ts";
 
@@ -62,13 +62,6 @@ export class EventBarrier {
     this.#flushes.request(() => {
       if (this.#undelivered.get(id) === held) this.#undelivered.delete(id);
       for (const retry of held) retry();
-    });
-  }
-
-  hasCancellingEvent(commands: ReadonlyArray<{ readonly type: number; readonly body: Uint8Array }>): boolean {
-    return commands.filter(isEmit).some(({ type, body }) => {
-      const command = decodeMessage(type, body);
-      return command.type === MessageType.EmitEvent && this.#tables.cancelledHandlers.has(command.event);
     });
   }
 

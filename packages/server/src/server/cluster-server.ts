@@ -53,6 +53,7 @@ import { endFailed, engineOptions } from "./engine-options.ts";
 import type { Listeners } from "./listeners.ts";
 import { logStarted, roleLines } from "./log-events.ts";
 import { openOwnDirectory, type OwnDirectory } from "./own-directory.ts";
+import { drainWithSiblings } from "./partition-shutdown.ts";
 import {
   closeServer,
   type ClusterPart,
@@ -102,6 +103,7 @@ export async function startInCluster(options: ServerOptions, given: Prepared): P
   opened.defer(() => listeners.close(0));
   partition?.onListening(listeners);
   const server = await ClusterServer.open({ options, prepared, tls, directory, entries, listeners }, opened);
+  if (partition !== undefined) opened.defer(() => drainWithSiblings(partition, () => server.engine));
   // Close the listeners before this server gives up leadership, so that in-flight requests get a response.
   opened.defer(() => listeners.close());
   opened.defer(() => server.retire());

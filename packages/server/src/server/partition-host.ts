@@ -10,6 +10,8 @@ import type { Listeners } from "./listeners.ts";
 import type { Handlers } from "./served-engine.ts";
 
 export type PartitionHost = {
+  /** Ends a phase of the shutdown. Resolves when the server's other partitions have also ended it, or after `ms`. */
+  readonly waitForSiblings?: (ms: number) => Promise<void>;
   readonly peers: PartitionPeers;
   /** The epoch of this process if it has its own log. It is higher than that of every earlier process of the partition. */
   readonly epoch: number;

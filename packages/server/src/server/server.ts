@@ -25,6 +25,7 @@ import { Listeners } from "./listeners.ts";
 import { logStarted } from "./log-events.ts";
 import { requireSafeNode } from "./node-version.ts";
 import { servePeers } from "./partition-host.ts";
+import { drainWithSiblings } from "./partition-shutdown.ts";
 import { closeServer, type Prepared, type RunningServer, type ServerOptions } from "./running-server.ts";
 import { adminHosts, serveEngine } from "./served-engine.ts";
 import { openTls } from "./tls-settings.ts";
@@ -105,6 +106,7 @@ async function startAlone(options: ServerOptions): Promise<RunningServer> {
   if (partition !== undefined) await servePeers(partition, handlers, log.defect, opened);
   ingress.reception.open(handlers.ingress);
   admin.reception.open(handlers.admin);
+  if (partition !== undefined) opened.defer(() => drainWithSiblings(partition, () => engine));
   // Close the listeners before the engine, so that in-flight requests get a response.
   opened.defer(() => listeners.close());
   const running = opened.move();

@@ -25,14 +25,10 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
   const siblings = new Map<number, Node>();
   const onRest = (listener: () => void): void => void (rest = listener);
   const stopping = Promise.withResolvers<void>();
+  const phases: Array<() => void> = [];
   followSupervisor();
-
   const run = async ({ config, placement, secret, epoch, name }: StartMessage): Promise<void> => {
-    const fail = (error: unknown): void => {
-      const failure = describe(error, config.values.data);
-      tell({ kind: "failed", failure });
-      process.exit(failure.exitCode);
-    };
+    const fail = (error: unknown): void => exitWith(describe(error, config.values.data));
     peers = new PartitionPeers(placement, secret, systemClock);
     try {
       // The directory can disappear while the supervisor is running.
@@ -48,6 +44,7 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
             listeners = opened;
             tell({ kind: "listening" });
           },
+          waitForSiblings: (ms) => endStopPhase(phases, ms),
           onLeader: (leader) => tell({ kind: "leader", ...leader }),
           shared: name === undefined ? undefined : { name, siblings, tell: notify, onRest },
         },
@@ -82,11 +79,24 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
         return rest?.();
       case "ping":
         return tell({ kind: "pong" });
+      case "stop-phases":
+        return phases[message.count - 1]?.();
       case "stop":
         return stopping.resolve();
     }
   });
   tell({ kind: "loaded" });
+}
+
+function exitWith(failure: ProcessFailure): never {
+  tell({ kind: "failed", failure });
+  process.exit(failure.exitCode);
+}
+
+/** Adds the function that ends the wait to `phases`. */
+function endStopPhase(phases: Array<() => void>, ms: number): Promise<void> {
+  tell({ kind: "stop-phase-ended" });
+  return Promise.race([new Promise<void>((resolve) => void phases.push(resolve)), sleep(ms)]);
 }
 
 function followSupervisor(): void {

@@ -34,6 +34,8 @@ export type ToProcess =
   | { readonly kind: "readiness"; readonly reason: string | undefined }
   /** The process responds with `pong`. */
   | { readonly kind: "ping" }
+  /** All running processes have ended this many phases of the shutdown. */
+  | { readonly kind: "stop-phases"; readonly count: number }
   | { readonly kind: "stop" };
 
 /** The reason why a process could not start or continue, as the command line reports it. */
@@ -52,6 +54,7 @@ export type FromProcess =
   | { readonly kind: "ready"; readonly recovery: Recovery }
   | { readonly kind: "accepted" }
   | { readonly kind: "pong" }
+  | { readonly kind: "stop-phase-ended" }
   | ({ readonly kind: "leader" } & PartitionLeader)
   | { readonly kind: "notice"; readonly notice: Notice }
   | { readonly kind: "log"; readonly line: LogLine }

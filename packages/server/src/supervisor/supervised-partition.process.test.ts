@@ -73,3 +73,27 @@ it("a process is not ready while it is behind or does not respond", options, asy
   assert.equal(partition.whyNotReady, "its process is not responding");
   await until(() => partition.whyNotReady === "stuck");
 });
+
+it("ends a shutdown phase when every process has ended it or has exited", options, async (t) => {
+  const start = async (onStop: string) => {
+    const { partition } = await supervise(
+      t,
+      `process.removeAllListeners("message").on("message", ({ kind, count }) => {
+        if (kind === "stop") { ${onStop} }
+        if (kind === "stop-phases" && count === 1) process.exit(0);
+      });
+      process.send({ kind: "ready" });`,
+    );
+    await partition.started;
+    return partition;
+  };
+  const [early, late] = [await start('process.send({ kind: "stop-phase-ended" })'), await start("")];
+  const tell = t.mock.method(early, "tell");
+  const counts = () => tell.mock.calls.flatMap(({ arguments: [{ count }] }) => count ?? []);
+  const stopping = SupervisedPartition.stopAll([early, late], 30_000);
+  await until(() => counts().length > 0);
+  assert.deepEqual(counts(), [0]);
+  process.kill(late.pid, "SIGKILL");
+  await stopping;
+  assert.equal(counts()[1], 1);
+});

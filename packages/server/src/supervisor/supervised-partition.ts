@@ -58,6 +58,9 @@ export class SupervisedPartition {
   #phase: "spawned" | "loaded" | "listening" | "ready" = "spawned";
   #hasBeenReady = false;
   #isStopping = false;
+  /** The number of shutdown phases that the process has ended. It is infinite once the process has exited. */
+  #stopPhases = 0;
+  #onStopPhase: (() => void) | undefined;
   #epoch = 0;
   #restartMs = RESTART_MS_MIN;
   #restart: NodeJS.Timeout | undefined;
@@ -121,6 +124,16 @@ export class SupervisedPartition {
     if (this.#phase !== "spawned") this.#child?.send(message, () => undefined);
   }
 
+  /** Stops all partitions, and keeps them in the same phase. See `server/partition-shutdown.ts`. */
+  static async stopAll(partitions: readonly SupervisedPartition[], ms: number): Promise<void> {
+    const announce = (): void => {
+      const count = Math.min(...partitions.map((each) => each.#stopPhases));
+      for (const each of partitions) each.tell({ kind: "stop-phases", count });
+    };
+    for (const each of partitions) each.#onStopPhase = announce;
+    await Promise.all(partitions.map((each) => each.stop(ms)));
+  }
+
   /** Stops the process gracefully if it is ready, and kills it if it is not, or if it takes longer than `ms`. */
   async stop(ms: number): Promise<void> {
     this.#isStopping = true;
@@ -129,6 +142,8 @@ export class SupervisedPartition {
     const timer = setTimeout(() => this.#child?.kill("SIGKILL"), this.isReady ? ms : 0);
     await this.#exited;
     clearTimeout(timer);
+    this.#stopPhases = Infinity;
+    this.#onStopPhase?.();
   }
 
   #spawn(): void {
@@ -184,6 +199,9 @@ export class SupervisedPartition {
       case "accepted":
         this.#endHandover?.(true);
         return parts.onFree();
+      case "stop-phase-ended":
+        this.#stopPhases += 1;
+        return this.#onStopPhase?.();
       case "pong":
         this.#pings?.onResponse();
         return this.#updateReadiness();

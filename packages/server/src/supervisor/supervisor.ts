@@ -55,9 +55,7 @@ export async function startSupervisor({
   const { config, layout, generation, secret, name } = await openInstallation(given, log, opened);
   const { values } = config;
   const partitions: SupervisedPartition[] = [];
-  opened.defer(async () => {
-    await Promise.all(partitions.map((each) => each.stop(values["session.drainTimeout"] + MINUTE)));
-  });
+  opened.defer(() => SupervisedPartition.stopAll(partitions, values["session.drainTimeout"] + MINUTE));
   const listen = async (port: Port, candidates: () => readonly SupervisedPartition[]): Promise<SharedPort> =>
     opened.adopt(await openPort(config, port, candidates, log.defect), (each) => each.close());
   const ingress = await listen("ingress", () => preferLeading(partitions));
