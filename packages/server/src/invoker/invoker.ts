@@ -151,9 +151,8 @@ export class Invoker implements AttemptEffects {
 
   /** True if messages or losses have not been proposed yet. Their attempts may have ended already. */
   get isRecording(): boolean {
-    if (!this.#dirty.isEmpty || this.#continued.size > 0) return true;
-    // The event barrier holds the remaining messages. A replay reproduces all of them, except for the results of steps.
-    return this.idsWithUnrecordedSteps().length > 0;
+    // A replay reproduces all messages that the event barrier holds, except for the results of steps.
+    return !this.#dirty.isEmpty || this.#continued.size > 0 || this.idsWithUnrecordedSteps().length > 0;
   }
 
   idsWithUnrecordedSteps(): string[] {
