@@ -2,7 +2,11 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 
+import { ACTION_NAMES, capitalized } from "@holdfast/protocol";
+import { assertGenerated } from "@holdfast/testkit";
+
 import { commandTable, type CommandEntry } from "./command-table.ts";
+import { changeOptions, confirmOption, type Command } from "./command.ts";
 import { ExitCode } from "./exit-code.ts";
 import { findCommand, nameOf } from "./find-command.ts";
 import { commandLines } from "./help-text.ts";
@@ -65,6 +69,33 @@ test("the documentation lists every error code of the CLI", () => {
     .flatMap((path) => Array.from(read(path).matchAll(/new CliError\(\s*"([^"]+)"/g), ([, code]) => code))
     .filter((code) => !reference.includes(`\n| \`${code}\` |`) && !catalog.includes(`# ${code}\n`));
   assert.deepEqual(missing, [], 'docs/reference/cli.md has no row for these codes under "Error codes"');
+});
+
+/** Returns a command's arguments and options, without the options that the reference describes once for all commands. */
+function synopsis({ args, options }: Command): string[] {
+  const hasFilters = Object.keys(filterOptions).every((name) => name in options);
+  const common = { ...changeOptions, ...confirmOption, ...(hasFilters ? filterOptions : {}) };
+  return [
+    ...args.map(({ name, many, optional }) => {
+      const text = name.toUpperCase() + (many === true ? "…" : "");
+      return optional === true ? `[${text}]` : text;
+    }),
+    ...(hasFilters ? ["[FILTERS]"] : []),
+    ...Object.keys(options).flatMap((name) => (name in common ? [] : `[--${name}]`)),
+  ];
+}
+
+test("docs/reference/cli.md matches the command table", async () => {
+  const actions = ACTION_NAMES.map((action) => `invocations ${action}`);
+  const rows = ["| Command | Description |", "|---|---|"];
+  for (const path of visible) {
+    if (actions.includes(nameOf(path))) continue;
+    const entry = path.at(-1);
+    assert.ok(entry !== undefined && "load" in entry);
+    const usage = [nameOf(path), ...synopsis(await entry.load())].join(" ");
+    rows.push(`| \`${usage}\` | ${capitalized(entry.summary)}. |`);
+  }
+  assertGenerated("docs/reference/cli.md", rows.join("\n"), "commands");
 });
 
 test("the documentation names every command and every exit code", () => {

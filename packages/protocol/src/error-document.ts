@@ -12,25 +12,8 @@ const SECTIONS: ReadonlyArray<readonly [ErrorSource, string]> = [
 const INTRODUCTION = `# Errors
 
 Every error has a stable code, an HTTP status, a message and a hint. Programs should branch on the code in the \`error\` field, because
-messages and hints can change in any release. See [HTTP API](reference/http-api.md#errors) for the other fields.
-
-\`\`\`json
-{
-  "code": 404,
-  "error": "service-not-found",
-  "message": "Service \\"Greeter\\" is not registered",
-  "hint": "…",
-  "docs": "docs/errors.md#service-not-found",
-  "details": { "service": "Greeter" },
-  "source": "ingress"
-}
-\`\`\`
-
-| Section | \`source\` | Meaning |
-|---|---|---|
-| [Calling handlers](#calling-handlers) | \`ingress\` | The server rejected a call. No invocation was started, unless the error is \`outcome-unknown\`. |
-| [Admin API](#admin-api) | \`admin\` | A request to the admin API failed. |
-| [Invocation failures](#invocation-failures) | \`invocation\` | A handler or one of its attempts failed. |
+messages and hints can change in any release. See [HTTP API](reference/http-api.md#errors) for the format, and for the
+\`source\` by which this page is grouped.
 
 A 4xx status means that the caller can correct the request. A 5xx status means that the server failed or is unavailable, and that a
 retry may succeed. In the entries below, ‹name› is a placeholder for a value.

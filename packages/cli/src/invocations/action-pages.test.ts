@@ -64,13 +64,8 @@ test("docs/reference/cli.md lists the action commands and their options", () => 
     return [
       `\`${["invocations", action, ...(args.length > 0 ? ["ID", ...args] : [])].join(" ")}\``,
       `${sentence(summary)} ${description}`,
-      appliesTo(action),
       options.join(", "),
     ];
   });
-  assertGenerated(
-    "docs/reference/cli.md",
-    table(["Command", "Description", "Applies to", "Options"], rows),
-    "actions",
-  );
+  assertGenerated("docs/reference/cli.md", table(["Command", "Description", "Options"], rows), "actions");
 });

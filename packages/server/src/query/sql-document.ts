@@ -2,6 +2,7 @@
 
 import { QUERY_EXAMPLES } from "@holdfast/protocol";
 
+import type { View } from "./view.ts";
 import { views } from "./views/views.ts";
 import { vqueueViews } from "./views/vqueue-views.ts";
 
@@ -58,9 +59,7 @@ Unlike in Restate, \`sys_journal_events\` has no \`Suspended\` events. Use the i
   the whole statement.
 - If data has changed since the last checkpoint, the engine takes a checkpoint before it runs the query. This is cheap enough for
   interactive use, but do not run queries in a tight loop.
-- Each query runs in a separate low-priority process. The server stops a query that exceeds \`query.timeLimit\`, \`query.memoryBytesMax\`,
-  \`query.rowsMax\` or \`query.resultBytesMax\`, and the error names the limit.
-- Up to \`query.runningMax\` queries run concurrently, and up to \`query.waitingMax\` more can wait.
+- Each query runs in a separate low-priority process, within the [query limits](configuration.md#query).
 - Messages and names are [truncated](admin-api.md#truncation) to 20,000 characters, including in conditions.
 - Payloads are not truncated. If your payloads are large, omit their columns, or filter by \`raw_length\` or \`value_length\`.
 - While the store cannot be written, queries fail with a timeout, including queries that are waiting to run.
@@ -102,17 +101,28 @@ These views exist because Restate's tools read them. They are always empty, beca
 
 export function sqlDocument(): string {
   const filled = views.filter((view) => !vqueueViews.includes(view));
-  const sections = filled.map(({ name, meaning, columns }) => {
-    const rows = columns.map(
-      ({ name: column, type, meaning: about, isPayload }) =>
-        `| \`${column}\` | ${type} | ${about}${isPayload === true ? " (payload)" : ""} |\n`,
-    );
-    return `\n### ${name}\n\n${meaning}\n\n| Column | Type | Description |\n|---|---|---|\n${rows.join("")}`;
-  });
+  const sections = filled.map((view, index) => viewSection(view, filled.slice(0, index)));
   const empty = vqueueViews.map(({ name, meaning, columns }) => {
     const names = columns.map((column) => `\`${column.name}\``);
     return `| \`${name}\` | ${meaning} | ${names.join(" ")} |\n`;
   });
-  const contents = filled.map(({ name, meaning }) => `| [${name}](#${name}) | ${meaning} |\n`);
-  return `${HEADER}| View | Contents |\n|---|---|\n${contents.join("")}${sections.join("")}${EMPTY_HEADER}${empty.join("")}`;
+  const contents = filled.map(({ name }) => `[${name}](#${name})`);
+  return `${HEADER}The views are ${contents.join(", ")}.\n${sections.join("")}${EMPTY_HEADER}${empty.join("")}`;
+}
+
+/** Describes a view. If it shares several columns with an earlier view, it only names them and links to that view. */
+function viewSection({ name, meaning, columns }: View, earlier: readonly View[]): string {
+  const sharedWith = (other: View): View["columns"] =>
+    columns.filter((column) => other.columns.map(columnRow).includes(columnRow(column)));
+  const base = earlier.find((other) => sharedWith(other).length > 2);
+  const shared = base === undefined ? [] : sharedWith(base);
+  const names = shared.map((column) => `\`${column.name}\``).join(", ");
+  const link =
+    base === undefined ? "" : `\nIt also has these columns of [${base.name}](#${base.name}): ${names}.\n`;
+  const rows = columns.filter((column) => !shared.includes(column)).map(columnRow);
+  return `\n### ${name}\n\n${meaning}\n\n| Column | Type | Description |\n|---|---|---|\n${rows.join("")}${link}`;
+}
+
+function columnRow({ name, type, meaning, isPayload }: View["columns"][number]): string {
+  return `| \`${name}\` | ${type} | ${meaning}${isPayload === true ? " (payload)" : ""} |\n`;
 }

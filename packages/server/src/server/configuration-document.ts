@@ -26,7 +26,7 @@ An unknown setting is an error, and the message suggests the closest match. An u
 However, a variable that differs from a setting by only one or two letters is treated as a typo and is an error. The server silently
 ignores the CLI's variables and the variables that Kubernetes sets for services.
 
-If a setting is a limit, the "Error" column shows the error that a request gets when it exceeds the limit.
+The description of a limit names the error for exceeding it.
 
 **File descriptors.** Each connection uses one file descriptor. On Linux, the server reserves 64 descriptors for its log, its checkpoint
 and its connections to handlers. If \`ulimit -n\` is too low for \`ingress.connectionsMax\` and \`admin.connectionsMax\`, the server lowers both
@@ -35,7 +35,7 @@ limits and logs a warning at startup. It gives three quarters of the available d
 This page is generated from \`packages/server/src/server/settings.ts\`.
 `;
 
-const TABLE = "| Setting | Default | Description | Error | Environment variable |\n|---|---|---|---|---|\n";
+const TABLE = "| Setting | Default | Description | Environment variable |\n|---|---|---|---|\n";
 
 /** Returns the document, with one section for each top-level key prefix. */
 export function configurationDocument(): string {
@@ -47,11 +47,11 @@ export function configurationDocument(): string {
     section = word;
     const error =
       setting.type === "number" && setting.code !== undefined
-        ? `[${setting.code}](../errors.md#${setting.code})`
+        ? ` Error: [${setting.code}](../errors.md#${setting.code}).`
         : "";
     const meaning = setting.meaning.replaceAll(/docs\/([\w/#.-]+\w)/g, "[$&](../$1)");
     const unlimited = "unlimited" in setting ? " Accepts `Infinity`." : "";
-    text += `| \`${key}\` | ${showDefault(setting)} | ${meaning}.${unlimited} | ${error} | \`${environmentName(key)}\` |\n`;
+    text += `| \`${key}\` | ${showDefault(setting)} | ${meaning}.${unlimited}${error} | \`${environmentName(key)}\` |\n`;
   }
   return text;
 }
