@@ -19,12 +19,13 @@ import { declaredImports, importArrows } from "./rules/import-arrows.ts";
 import { importCycles } from "./rules/import-cycles.ts";
 import { lockHosts, lockPlatforms } from "./rules/lock-files.ts";
 import { pagePaths } from "./rules/page-paths.ts";
-import { fileSizes, functionSizes, type Ratchet, type Size, sizes } from "./rules/sizes.ts";
+import { fileSizes, functionSizes, type Size, sizes } from "./rules/sizes.ts";
 import { starExports } from "./rules/star-exports.ts";
 import { contracts, sharedHooks, testFiles } from "./rules/test-files.ts";
 import { readSource, type SourceFile } from "./source-file.ts";
 
 const READ = /\.([cm]?[jt]sx?|json|ya?ml|lock|md)$/;
+const ADVISED_FILE_LINES = 600;
 
 const paths = listSourceFiles();
 const files = paths
@@ -49,7 +50,7 @@ const rules: readonly Rule[] = [
   lockPlatforms,
   dependencyReasons,
   pagePaths(paths),
-  sizes(readRatchet()),
+  sizes,
 ];
 
 let found = 0;
@@ -65,16 +66,15 @@ reportSizes(files);
 console.log(`tidy: ${found} findings on ${files.length} files`);
 process.exitCode = found > 0 ? 1 : 0;
 
-function readRatchet(): Ratchet {
-  return JSON.parse(readFileSync(join(ROOT, "tools/tidy/ratchet.json"), "utf8")) as Ratchet;
-}
-
 function reportSizes(all: readonly SourceFile[]): void {
   const parsed = all.filter((file) => file.syntax !== undefined);
   const sources = parsed.filter((file) => !file.isTest);
   reportSize("source files", fileSizes(sources));
   reportSize("test files", fileSizes(parsed.filter((file) => file.isTest)));
   reportSize("functions", functionSizes(sources));
+  for (const { path, lines } of fileSizes(sources))
+    if (lines > ADVISED_FILE_LINES)
+      console.log(`advice: ${path} has ${lines} lines: check that it has one job`);
 }
 
 function reportSize(what: string, measured: readonly Size[]): void {

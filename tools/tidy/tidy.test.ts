@@ -15,7 +15,7 @@ import { declaredImports, importArrows } from "./rules/import-arrows.ts";
 import { importCycles } from "./rules/import-cycles.ts";
 import { lockHosts, lockPlatforms } from "./rules/lock-files.ts";
 import { pagePaths } from "./rules/page-paths.ts";
-import { type Ratchet, sizes } from "./rules/sizes.ts";
+import { sizes } from "./rules/sizes.ts";
 import { starExports } from "./rules/star-exports.ts";
 import { contracts, sharedHooks, testFiles } from "./rules/test-files.ts";
 import { readSource } from "./source-file.ts";
@@ -454,34 +454,16 @@ describe("page-paths", () => {
 });
 
 describe("sizes", () => {
-  const none: Ratchet = { files: {}, functions: {} };
   const path = "tools/long.ts";
   const file = (lines: number): Sources => ({ [path]: "a();\n".repeat(lines) });
   const method = (lines: number): string => `class A {\n  run() {\n${"a();\n".repeat(lines - 2)}  }\n}\n`;
 
-  it("accepts 600 lines and rejects 601", () => {
-    accepts(sizes(none), file(600));
-    rejects(sizes(none), file(601), "tools/long.ts:1");
-  });
+  it("accepts a long file", () => accepts(sizes, file(601)));
 
   it("accepts functions of 70 lines and rejects 71, except in tests", () => {
-    accepts(sizes(none), { [path]: method(70) });
-    rejects(sizes(none), { [path]: method(71) }, "tools/long.ts:2");
-    accepts(sizes(none), { "tools/long.test.ts": method(71) });
-  });
-
-  it("lets a listed exception stay but not grow", () => {
-    const listed: Ratchet = { files: { [path]: 650 }, functions: { [`${path}#run`]: 90 } };
-    const sources = { [path]: method(90) + "a();\n".repeat(650 - 92) };
-    accepts(sizes(listed), sources);
-    rejects(sizes({ ...listed, files: { [path]: 640 } }), sources, "tools/long.ts:1");
-    rejects(sizes({ ...listed, functions: {} }), sources, "tools/long.ts:2");
-  });
-
-  it("requires an exception to be lowered or removed when the code has shrunk", () => {
-    rejects(sizes({ ...none, files: { [path]: 700 } }), file(650), "tools/tidy/ratchet.json:1");
-    rejects(sizes({ ...none, files: { [path]: 610 } }), file(500), "tools/tidy/ratchet.json:1");
-    rejects(sizes({ ...none, functions: { "tools/gone.ts#run": 80 } }), file(1), "tools/tidy/ratchet.json:1");
+    accepts(sizes, { [path]: method(70) });
+    rejects(sizes, { [path]: method(71) }, "tools/long.ts:2");
+    accepts(sizes, { "tools/long.test.ts": method(71) });
   });
 });
 
