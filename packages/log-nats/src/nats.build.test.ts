@@ -248,7 +248,7 @@ if (natsProgram() === undefined) {
             assert.deepEqual(positions, sequence(1, 102));
           }
 
-          // Rebuild the replica as docs/operations/high-availability.md describes.
+          // Rebuild the replica as docs/reference/log-backends.md describes.
           await damaged.stop();
           rmSync(damaged.folder, { recursive: true });
           await damaged.start();
