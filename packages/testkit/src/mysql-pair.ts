@@ -16,7 +16,7 @@ export const PROGRAMS: Readonly<Record<MysqlFlavor, string>> = {
   MySQL: process.env["HOLDFAST_TEST_MYSQLD"] ?? join(MYSQL_HOME, "bin", "mysqld"),
   MariaDB: "mariadbd",
 };
-/** Exactly the privileges that docs/operations/high-availability.md lists. */
+/** Exactly the privileges that docs/reference/log-backends.md lists. */
 const PRIVILEGES = "SELECT, INSERT, UPDATE, DELETE, CREATE";
 const COMMON = [
   "--log-bin=binlog",
