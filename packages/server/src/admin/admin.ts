@@ -13,8 +13,7 @@ import { pathNotFound, readPath } from "../http/request-path.ts";
 import { sendError, sendJsonText } from "../http/response.ts";
 import { refusalOfPath, Router, type Found } from "../http/router.ts";
 import { actOnInvocation, getBulk, listBulk, startBulk, stopBulk } from "./actions/action-routes.ts";
-import { BulkActions } from "./actions/bulk-actions.ts";
-import { judgeMoves } from "./actions/judge-moves.ts";
+import { BulkActions, type BulkDeps } from "./actions/bulk-actions.ts";
 import type { AdminSettings } from "./admin-settings.ts";
 import { testAlerts } from "./alerts-route.ts";
 import { AuditLog, type AuditLimits } from "./audit/audit-log.ts";
@@ -74,9 +73,8 @@ import { deleteStreams, listStreams } from "./streams.ts";
 import { deleteTag, listTags, putTags } from "./tags.ts";
 import { checkTriggers } from "./triggers/triggers-route.ts";
 import { rollBackService } from "./versions/roll-back.ts";
-import { RollBacks, type RollBackDeps } from "./versions/roll-backs.ts";
+import { RollBacks } from "./versions/roll-backs.ts";
 import { getUnserved, listSinceNames } from "./versions/routes.ts";
-import { serveVersionJobs } from "./versions/version-jobs.ts";
 import * as webhookQueue from "./webhook-queue-routes.ts";
 
 /** Responses for paths with these prefixes may be streamed, which only Node's HTTP server supports. */
@@ -209,20 +207,18 @@ export function createAdmin(
 ): HttpHandler {
   const rules: AccessRules = { hosts: settings.hosts, refuseCrossSite: true, origins: [] };
   const audit = new AuditLog(engine, settings.audit ?? KEPT);
-  settings.hourly?.(() => audit.sweep());
-  const deps: RollBackDeps = { engine, audit, onDefect, onAction: (action) => settings.onAction?.(action) };
+  const deps: BulkDeps = { engine, audit, onDefect, onAction: (action) => settings.onAction?.(action) };
   const scope: AdminScope = {
     settings,
     audit,
-    bulk: new BulkActions({ ...deps, judgeMoves }),
+    bulk: new BulkActions(deps),
     rollBacks: new RollBacks(deps, settings.closing),
     deployments: new DeploymentChanges(),
     onDefect,
   };
+  settings.hourly?.(() => audit.sweep((entryId) => scope.bulk.isRunning(entryId)));
   resumeRestarts(engine, onDefect);
-  serveVersionJobs(engine, settings);
   servePartition({ ...scope, engine });
-  webhookQueue.serveWebhookQueue({ ...scope, engine });
   const identify = identifier(settings.token, settings.tokens ?? []);
   return (req, res) => {
     let form: Form = "ours";

@@ -11,10 +11,10 @@ import { ServerResponse } from "node:http";
 import type { Invocation } from "@holdfast/engine";
 import { CHANGES_ALIVE_MS, type ChangeLine } from "@holdfast/protocol";
 
-import type { EngineAccess } from "../engine/engine-access.ts";
+import type { EngineAccess, Procedure } from "../engine/engine-access.ts";
+import { RESPONSIVE } from "../engine/partition-calls.ts";
 import { readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
 import { requireInvocationId } from "./invocations/invocation-lookup.ts";
-import { RESPONSIVE, type Part } from "./partitions/gather.ts";
 
 const LOOK_MS = 500;
 /** The refresh interval for changes outside the invocation's own row, such as its queue position or its callee's step. */
@@ -61,7 +61,7 @@ export async function getChanges(exchange: AdminExchange): Promise<AdminAnswer |
 /** Fingerprints of a partition's whole state, and of the watched invocation if the partition has it in memory. */
 type Pulse = { readonly state: string; readonly row: string };
 
-export const PULSE: Part<string | undefined, Pulse> = { name: "admin.pulse", run: pulseOf };
+export const PULSE: Procedure<string | undefined, Pulse> = { name: "admin.pulse", run: pulseOf };
 
 /** The state includes the engine's health, because reachability and disk status can change without a log record. */
 function pulseOf(engine: EngineAccess, id: string | undefined): Pulse {

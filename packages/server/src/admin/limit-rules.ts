@@ -28,6 +28,7 @@ import {
 } from "@holdfast/protocol";
 
 import { iso } from "../base/shown-time.ts";
+import type { Procedure } from "../engine/engine-access.ts";
 import {
   ANY_VERSION,
   changeRules,
@@ -38,11 +39,10 @@ import {
   resumeRule,
 } from "../engine/limit-rule-changes.ts";
 import { mismatchOf, newRuleWarning, unmatchedRuleWarning } from "../engine/limit-rule-warning.ts";
-import type { Procedure } from "../engine/partition-calls.ts";
+import { gather } from "../engine/partition-calls.ts";
 import { boolean, count, invalid, readFields, required, text, type Field } from "../http/json-request.ts";
 import { findHandler, findService } from "../ingress/addressing.ts";
 import { jsonOf, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
-import { gather } from "./partitions/gather.ts";
 
 const PAUSES_SHOWN = 20;
 const VERSION_MAX = Number.MAX_SAFE_INTEGER;
@@ -52,13 +52,15 @@ const BUCKETS_PER_TURN = 10_000;
 /** `lanes` excludes the calls without a scope, which count as one scope however many partitions have them. */
 type Use = { lanes: number; running: number; waiting: number; hasUnscoped?: boolean };
 
-export const RULE_USES: Procedure<undefined, ReadonlyMap<string, Use>> = { name: "rule-uses" };
+export const RULE_USES: Procedure<undefined, ReadonlyMap<string, Use>> = {
+  name: "rule-uses",
+  run: ({ tables }) => usesOf(tables),
+};
 
 export async function listLimitRules(exchange: AdminExchange): Promise<AdminAnswer> {
   readQuery(exchange);
-  const { tables, partitions } = exchange.engine;
-  const all =
-    partitions === undefined ? [await usesOf(tables)] : await gather(partitions, RULE_USES, undefined);
+  const { tables } = exchange.engine;
+  const all = await gather(exchange.engine, RULE_USES, undefined);
   const rules = [...tables.limitRules.values()].toSorted((a, b) => (a.pattern < b.pattern ? -1 : 1));
   const items = rules.map((rule): LimitRuleUse => {
     const parts = all.flatMap((uses) => uses.get(rule.pattern) ?? []);
@@ -204,7 +206,7 @@ function ruleInfo(rule: LimitRule, warning?: string): LimitRuleInfo {
 }
 
 /** Counts the running and waiting invocations in the buckets that each rule applies to, by pattern. */
-export async function usesOf(tables: Tables): Promise<ReadonlyMap<string, Use>> {
+async function usesOf(tables: Tables): Promise<ReadonlyMap<string, Use>> {
   const uses = new Map<string, Use>();
   if (tables.limitRules.size === 0) return uses;
   for (const top of [ROOT_BUCKET, HANDLERS_BUCKET]) {

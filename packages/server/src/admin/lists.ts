@@ -4,10 +4,11 @@ import { listsOf, objectKey, objectKeyOf, splitObjectKey, type ListRow } from "@
 import { HoldfastError, type ListInfo, type ListItem, type Page } from "@holdfast/protocol";
 
 import { PAGE_BYTES_MAX } from "../base/shown-length.ts";
+import type { Procedure } from "../engine/engine-access.ts";
+import { askAll } from "../engine/partition-calls.ts";
 import { invalid } from "../http/json-request.ts";
 import { requireScope } from "../ingress/scopes.ts";
 import { queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
-import { askAll, type Part } from "./partitions/gather.ts";
 import { compareTexts, mergeRuns, type Run } from "./partitions/merge-runs.ts";
 import { seesPayloads } from "./payloads.ts";
 import { cursorOf, LAST_KEY, pageSizeOf, scanOf, scanRows, type Scan } from "./row-scan.ts";
@@ -32,7 +33,7 @@ function rangeOf(service: string | undefined, { prefix, scope }: Filter): readon
   return [from, from + LAST_KEY];
 }
 
-export const LISTS: Part<Scan & Filter, Run<string, ListInfo>> = {
+export const LISTS: Procedure<Scan & Filter, Run<string, ListInfo>> = {
   name: "admin.lists",
   run: (engine, { from, to, limit, prefix, scope }) =>
     scanRows(engine, engine.tables.objects.each(from, to), limit, (key, row) => {

@@ -13,11 +13,11 @@ import type { InvocationSummary, KeyQueue, ObjectInfo, ObjectList } from "@holdf
 
 import { listed } from "../base/shown-length.ts";
 import { iso } from "../base/shown-time.ts";
-import type { EngineAccess } from "../engine/engine-access.ts";
+import type { EngineAccess, Procedure } from "../engine/engine-access.ts";
+import { askAll } from "../engine/partition-calls.ts";
 import { queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
 import { blockedByHolder } from "./invocations/blocking-chain.ts";
 import { summaryOf, waitContextOf } from "./invocations/invocation-view.ts";
-import { askAll, type Part } from "./partitions/gather.ts";
 import { compareTexts } from "./partitions/merge-runs.ts";
 import { keyInfo, requireAddress, requireState } from "./state.ts";
 
@@ -58,7 +58,7 @@ export async function listObjects(exchange: AdminExchange): Promise<AdminAnswer>
 
 type ObjectQuery = { readonly services: readonly string[]; readonly prefix: string; readonly most: number };
 
-export const OBJECTS: Part<ObjectQuery, Array<[string, ObjectInfo]>> = {
+export const OBJECTS: Procedure<ObjectQuery, Array<[string, ObjectInfo]>> = {
   name: "admin.objects",
   run: findObjects,
 };

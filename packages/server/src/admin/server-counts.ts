@@ -2,14 +2,16 @@
 
 import { INVOCATION_STATUSES, type ServerCounts } from "@holdfast/protocol";
 
+import type { Procedure } from "../engine/engine-access.ts";
+import { askAll } from "../engine/partition-calls.ts";
 import { readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
-import { askAll, sumOf, type Part } from "./partitions/gather.ts";
+import { sumOf } from "./partitions/merge-runs.ts";
 
 const IN_FLIGHT = INVOCATION_STATUSES.filter((status) => status !== "completed");
 
 type OwnCounts = Pick<ServerCounts, "inFlight" | "backingOff" | "paused" | "decisions">;
 
-export const COUNTS: Part<undefined, OwnCounts> = {
+export const COUNTS: Procedure<undefined, OwnCounts> = {
   name: "admin.counts",
   run({ meters, store }) {
     const inFlight = sumOf(IN_FLIGHT, (status) => meters.count(status));

@@ -4,11 +4,11 @@ import type { HealthInfo, Identity, InvocationStatus } from "@holdfast/protocol"
 
 import { iso } from "../base/shown-time.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
+import { askAll } from "../engine/partition-calls.ts";
 import { allDeployments } from "./deployments/deployment-lookup.ts";
 import { queryBoolean, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
 import { GROUPS } from "./invocations/invocation-counts.ts";
 import { pausesIn } from "./limit-rules.ts";
-import { askAll } from "./partitions/gather.ts";
 import { healthOfAll, type OwnHealth } from "./partitions/server-status.ts";
 import { problemsOf } from "./problems.ts";
 import { restateVersion } from "./restate/server-info.ts";

@@ -10,14 +10,14 @@ import {
 } from "@holdfast/protocol";
 
 import { eachEdit, RAW_FIELD, STATE_VERSION_MAX, type StateChange } from "../bodies/state-change.ts";
-import type { EngineAccess } from "../engine/engine-access.ts";
+import type { EngineAccess, Procedure } from "../engine/engine-access.ts";
+import { askAll } from "../engine/partition-calls.ts";
 import { sendBytes } from "../http/response.ts";
 import { findService, requireKey } from "../ingress/addressing.ts";
 import { refusalOf } from "../ingress/outcome.ts";
 import { requireScope } from "../ingress/scopes.ts";
 import { param, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
 import { checkLargeNumbers } from "./large-numbers.ts";
-import { askAll, type Part } from "./partitions/gather.ts";
 import { mergePages } from "./partitions/merge-runs.ts";
 import { hiddenValue, seesPayloads } from "./payloads.ts";
 
@@ -52,7 +52,7 @@ export async function listState(exchange: AdminExchange): Promise<AdminAnswer> {
 
 type KeyRange = { readonly from: string; readonly to: string; readonly pageSize: number };
 
-export const STATE_KEYS: Part<KeyRange, Page<StateKeyInfo>> = {
+export const STATE_KEYS: Procedure<KeyRange, Page<StateKeyInfo>> = {
   name: "admin.state-keys",
   async run(engine, { from, to, pageSize }) {
     const items: StateKeyInfo[] = [];

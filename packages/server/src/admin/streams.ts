@@ -15,16 +15,15 @@ import {
 } from "@holdfast/protocol";
 
 import { iso } from "../base/shown-time.ts";
-import type { EngineAccess } from "../engine/engine-access.ts";
-import type { Procedure } from "../engine/partition-calls.ts";
+import type { EngineAccess, Procedure } from "../engine/engine-access.ts";
+import { askAll, callPartition } from "../engine/partition-calls.ts";
 import { requireStreamName } from "../engine/stream-tokens.ts";
 import { invalid } from "../http/json-request.ts";
 import { refusalOf } from "../ingress/outcome.ts";
 import { requireScope } from "../ingress/scopes.ts";
 import { jsonOf, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
 import type { Operator } from "./operators.ts";
-import { askAll, sumOf, type Part } from "./partitions/gather.ts";
-import { compareTexts, mergeRuns, type Run } from "./partitions/merge-runs.ts";
+import { sumOf, compareTexts, mergeRuns, type Run } from "./partitions/merge-runs.ts";
 import { cursorOf, LAST_KEY, scanOf, scanRows, type Scan } from "./row-scan.ts";
 
 export async function listStreams(exchange: AdminExchange): Promise<AdminAnswer> {
@@ -36,7 +35,7 @@ export async function listStreams(exchange: AdminExchange): Promise<AdminAnswer>
   return { body: mergeRuns(runs, scan.limit, compareTexts, cursorOf) };
 }
 
-export const STREAMS: Part<Scan & { readonly prefix: string }, Run<string, StreamInfo>> = {
+export const STREAMS: Procedure<Scan & { readonly prefix: string }, Run<string, StreamInfo>> = {
   name: "admin.streams",
   run: (engine, { from, to, limit, prefix }) =>
     scanRows(engine, engine.tables.sequences.streams.each(from, to), limit, (key, row) => {
@@ -63,7 +62,7 @@ function streamInfo(stream: StreamName, row: Readonly<StreamRow>): StreamInfo {
 export const DELETE_STREAMS: Procedure<
   { readonly keys: readonly string[]; readonly operator: Operator },
   DeleteStreamsResponse
-> = { name: "admin.delete-streams" };
+> = { name: "admin.delete-streams", run: (engine, { keys }) => deleteOwnStreams(engine, keys) };
 
 export async function deleteStreams(exchange: AdminExchange): Promise<AdminAnswer> {
   const { engine, operator } = exchange;
@@ -71,11 +70,7 @@ export async function deleteStreams(exchange: AdminExchange): Promise<AdminAnswe
   const requested = new Set(readStreams(jsonOf(exchange)).map(streamKey));
   const byOwner = Map.groupBy(requested, (key) => remoteOwnerOfStream(engine.tables, key));
   const results = await Promise.all(
-    Array.from(byOwner, ([owner, keys]) =>
-      owner === undefined || engine.partitions === undefined
-        ? deleteOwnStreams(engine, keys)
-        : engine.partitions.call(owner, DELETE_STREAMS, { keys, operator }),
-    ),
+    Array.from(byOwner, ([owner, keys]) => callPartition(engine, owner, DELETE_STREAMS, { keys, operator })),
   );
   const body: DeleteStreamsResponse = {
     deleted: sumOf(results, ({ deleted }) => deleted),
@@ -84,7 +79,7 @@ export async function deleteStreams(exchange: AdminExchange): Promise<AdminAnswe
   return { body };
 }
 
-export async function deleteOwnStreams(
+async function deleteOwnStreams(
   engine: EngineAccess,
   keys: readonly string[],
 ): Promise<DeleteStreamsResponse> {

@@ -11,7 +11,8 @@ import {
 
 import { iso } from "../base/shown-time.ts";
 import { auditDocument } from "../engine/audit-entry.ts";
-import type { EngineAccess } from "../engine/engine-access.ts";
+import type { Procedure } from "../engine/engine-access.ts";
+import { askAll } from "../engine/partition-calls.ts";
 import { invalid } from "../http/json-request.ts";
 import type { QueueEntry } from "../ingress/webhook-queue.ts";
 import {
@@ -24,13 +25,8 @@ import {
 } from "./exchange.ts";
 import { changeAction } from "./operator-actions.ts";
 import type { Operator } from "./operators.ts";
-import { gather, PATIENT, PING, RESPONSIVE, sumOf } from "./partitions/gather.ts";
+import { sumOf } from "./partitions/merge-runs.ts";
 
-type Scope = AdminScope & { readonly engine: EngineAccess };
-type Part<Input, Output> = {
-  readonly name: string;
-  readonly run: (scope: Scope, input: Input) => Promise<Output>;
-};
 type ListRequest = { readonly filter: WebhookQueueFilter; readonly cursor: string; readonly limit: number };
 type ChangeRequest = {
   readonly verb: "retry" | "delete";
@@ -41,19 +37,19 @@ type ChangeRequest = {
 const FILTERS = ["id", "service", "handler", "key", "status"] as const;
 const [PAGE_SIZE, PAGE_SIZE_MAX] = [100, 1_000];
 
-const LIST: Part<ListRequest, QueuedDelivery[]> = {
+export const queueListProcedure = ({ settings }: AdminScope): Procedure<ListRequest, QueuedDelivery[]> => ({
   name: "admin.webhook-queue-list",
-  run: async ({ settings }, { filter, cursor, limit }) =>
+  run: (_, { filter, cursor, limit }) =>
     (settings.webhookQueue?.select(filter) ?? [])
       .filter(({ id }) => id > cursor)
       .sort(byId)
       .slice(0, limit)
       .map(describe),
-};
+});
 
-const CHANGE: Part<ChangeRequest, number> = {
+export const queueChangeProcedure = ({ settings, audit }: AdminScope): Procedure<ChangeRequest, number> => ({
   name: "admin.webhook-queue-change",
-  async run({ settings, audit }, { verb, filter, operator }) {
+  async run(_, { verb, filter, operator }) {
     const target = FILTERS.flatMap((name) => (filter[name] === undefined ? [] : `${name}=${filter[name]}`));
     let entry: AuditEntry | undefined;
     const count = await settings.webhookQueue?.[verb](filter, () => {
@@ -66,17 +62,16 @@ const CHANGE: Part<ChangeRequest, number> = {
     if (entry !== undefined) settings.onAction?.(changeAction(entry));
     return count ?? 0;
   },
-};
-
-export function serveWebhookQueue(scope: Scope): void {
-  scope.engine.partitions?.serve<ListRequest, unknown>(LIST, (input) => LIST.run(scope, input));
-  scope.engine.partitions?.serve<ChangeRequest, unknown>(CHANGE, (input) => CHANGE.run(scope, input));
-}
+});
 
 export async function listQueuedDeliveries(exchange: AdminExchange): Promise<AdminAnswer> {
   const { cursor = "", limit: requested, ...fields } = readQuery(exchange, ...FILTERS, "cursor", "limit");
   const limit = queryCount(requested, "limit", PAGE_SIZE, PAGE_SIZE_MAX);
-  const parts = await runEverywhere(exchange, LIST, { filter: filterOf(fields), cursor, limit: limit + 1 });
+  const parts = await askAll(exchange.engine, queueListProcedure(exchange), {
+    filter: filterOf(fields),
+    cursor,
+    limit: limit + 1,
+  });
   const found = parts.flat().sort(byId);
   const items = found.slice(0, limit);
   const nextCursor = found.length > limit ? items.at(-1)?.id : undefined;
@@ -99,19 +94,12 @@ async function change(
   verb: ChangeRequest["verb"],
   filter: WebhookQueueFilter,
 ): Promise<AdminAnswer> {
-  const counts = await runEverywhere(exchange, CHANGE, { verb, filter, operator: exchange.operator });
+  const counts = await askAll(exchange.engine, queueChangeProcedure(exchange), {
+    verb,
+    filter,
+    operator: exchange.operator,
+  });
   return { body: { count: sumOf(counts, Number) } satisfies WebhookQueueChange };
-}
-
-async function runEverywhere<Input, Output>(
-  scope: Scope,
-  part: Part<Input, Output>,
-  input: Input,
-): Promise<Output[]> {
-  const { partitions } = scope.engine;
-  if (partitions === undefined) return [await part.run(scope, input)];
-  await gather(partitions, PING, undefined, RESPONSIVE);
-  return gather<Input, Output>(partitions, part, input, PATIENT);
 }
 
 function filterOf({

@@ -13,7 +13,7 @@ import { packBackup, partitionFileName, type BackupFile, type PackedBackup } fro
 
 import packageJson from "../../package.json" with { type: "json" };
 import type { Clock } from "../base/clock.ts";
-import type { PartitionCalls, Procedure } from "../engine/partition-calls.ts";
+import type { PartitionCalls, Procedure } from "../engine/engine-access.ts";
 import {
   copyStore,
   keyFiles,

@@ -5,7 +5,7 @@ import { setMaxListeners } from "node:events";
 import type { Placement } from "@holdfast/engine";
 
 import type { Clock } from "../base/clock.ts";
-import type { PartitionCalls } from "../engine/partition-calls.ts";
+import type { PartitionCalls } from "../engine/engine-access.ts";
 import type { HttpHandler } from "../http/exchange.ts";
 import type { PartitionLinks } from "../partition/partition-links.ts";
 import { forwarding, type ForwardingOptions } from "./forwarding.ts";

@@ -7,7 +7,7 @@ import type { Placement } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
-import type { CallOptions, PartitionCalls, Procedure } from "../engine/partition-calls.ts";
+import type { CallOptions, PartitionCalls, Procedure } from "../engine/engine-access.ts";
 import type { Lead, LeaderWatch } from "./leader-watch.ts";
 import { isForPartition, MISDIRECTED, PARTITION_HEADER, RETRY_MS, type PeerClient } from "./peer-link.ts";
 import { decodeProcedureValue, encodeProcedureValue } from "./procedure-codec.ts";

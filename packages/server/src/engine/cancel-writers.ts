@@ -1,8 +1,7 @@
 import { streamKey, writtenStream } from "@holdfast/engine";
 import { HoldfastError, type StreamName } from "@holdfast/protocol";
 
-import type { EngineAccess } from "./engine-access.ts";
-import type { Procedure } from "./partition-calls.ts";
+import type { EngineAccess, Procedure } from "./engine-access.ts";
 import { grantedInvocation, type StreamGrant } from "./stream-tokens.ts";
 
 /** The next slice waits until this many cancellations are durable, so each slice has its own tick. */

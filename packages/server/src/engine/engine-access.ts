@@ -7,6 +7,7 @@ import type {
   Outcome,
   RecordBody,
   Tables,
+  Placement,
 } from "@holdfast/engine";
 import type { DataUsage, EndpointManifest, HoldfastError, Result } from "@holdfast/protocol";
 import type { CheckpointStore } from "@holdfast/storage";
@@ -22,7 +23,6 @@ import type { Urgency } from "../partition/batcher.ts";
 import type { InvocationAddress } from "../partition/invocation-ids.ts";
 import type { PartitionLinks } from "../partition/partition-links.ts";
 import type { StreamListener } from "../partition/stream-watchers.ts";
-import type { PartitionCalls } from "./partition-calls.ts";
 
 /** The handlers served at an address, whether or not they are registered as a deployment. */
 export type Code = Readonly<Pick<DeploymentRow, "id" | "url" | "headers" | "manifest">>;
@@ -149,3 +149,38 @@ export type EngineHealth = {
   /** How far the engine's clock is ahead of the system clock, in ms. See `EngineClock`. */
   readonly clockAheadMs: number;
 };
+
+/** A short call. Its input and output can be any values that `structuredClone` accepts, and exact numbers. */
+export type Procedure<Input, Output> = {
+  /** Servers of different versions call each other, so the name must not change. */
+  readonly name: string;
+  /** The implementation. Without it, the procedure can be called only while several partitions serve it. */
+  readonly run?: (engine: EngineAccess, input: Input) => Output | Promise<Output>;
+};
+
+export type CallOptions = {
+  /** The time after which the call fails with `partition-unavailable`, in ms. */
+  readonly timeoutMs?: number;
+};
+
+export interface PartitionCalls {
+  readonly placement: Placement;
+  /** Implements a procedure for as long as this process is the leader. A `HoldfastError` reaches the caller unchanged. */
+  serve<Input, Output>(
+    procedure: Procedure<Input, Output>,
+    run: (input: Input) => Output | Promise<Output>,
+  ): void;
+  /** Runs a procedure in a partition, which may be this one. The call is never retried once it may have arrived. */
+  call<Input, Output>(
+    partition: number,
+    procedure: Procedure<Input, Output>,
+    input: Input,
+    options?: CallOptions,
+  ): Promise<Output>;
+  /** Runs a procedure in all partitions concurrently. The results are in partition order. */
+  callAll<Input, Output>(
+    procedure: Procedure<Input, Output>,
+    input: Input,
+    options?: CallOptions,
+  ): Promise<Array<PromiseSettledResult<Output>>>;
+}

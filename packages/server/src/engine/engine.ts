@@ -55,7 +55,7 @@ import { declaredObjection } from "../schedules/schedule-review.ts";
 import { recordsOfTimers } from "../schedules/ticks.ts";
 import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
 import { CheckedRelease } from "./checked-release.ts";
-import type { Code, EngineAccess, EngineHealth } from "./engine-access.ts";
+import type { Code, EngineAccess, EngineHealth, PartitionCalls } from "./engine-access.ts";
 import { healthOf } from "./engine-health.ts";
 import { defaultEngineLimits, type EngineLimits } from "./engine-limits.ts";
 import type { EngineOptions, EngineOutside } from "./engine-options.ts";
@@ -72,7 +72,6 @@ import {
   measureWaiting,
 } from "./measure.ts";
 import { KeylessEventWarning, warnOfMissingEventKey, warnOfMissingKey } from "./missing-key-warning.ts";
-import type { PartitionCalls } from "./partition-calls.ts";
 import { pauseRejection, preparePause, waitForEvents } from "./prepare-pause.ts";
 import { SpareTime } from "./spare-time.ts";
 import { StartGate } from "./start-gate.ts";

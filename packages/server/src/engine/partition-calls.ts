@@ -1,39 +1,102 @@
 /**
  * Procedure calls between the leaders of the partitions, for reads and for operator actions. They are not recorded: a call
  * can fail after it took effect. Use a message of the state machine for anything that must happen exactly once.
+ *
+ * An unpartitioned engine is partition 0 of one. For work of unbounded duration, see `partition-jobs.ts`.
  */
 
-import type { Placement } from "@holdfast/engine";
+import { HoldfastError } from "@holdfast/protocol";
 
-/** Names a procedure. Its input and output can be any values that `structuredClone` accepts, and exact numbers. */
-export type Procedure<Input, Output> = {
-  readonly name: string;
-  readonly signature?: (input: Input) => Output;
-};
+import type { EngineAccess, Procedure, CallOptions } from "./engine-access.ts";
 
-export type CallOptions = {
-  /** The time after which the call fails with `partition-unavailable`, in ms. */
-  readonly timeoutMs?: number;
-};
+/** The time within which a partition must show that it responds, and the time that its procedure may then take. */
+export const RESPONSIVE: CallOptions = { timeoutMs: 5_000 };
+export const PATIENT: CallOptions = { timeoutMs: 600_000 };
 
-export interface PartitionCalls {
-  readonly placement: Placement;
-  /** Implements a procedure for as long as this process is the leader. A `HoldfastError` reaches the caller unchanged. */
-  serve<Input, Output>(
-    procedure: Procedure<Input, Output>,
-    run: (input: Input) => Output | Promise<Output>,
-  ): void;
-  /** Runs a procedure in a partition, which may be this one. The call is never retried once it may have arrived. */
-  call<Input, Output>(
-    partition: number,
-    procedure: Procedure<Input, Output>,
-    input: Input,
-    options?: CallOptions,
-  ): Promise<Output>;
-  /** Runs a procedure in all partitions concurrently. The results are in partition order. */
-  callAll<Input, Output>(
-    procedure: Procedure<Input, Output>,
-    input: Input,
-    options?: CallOptions,
-  ): Promise<Array<PromiseSettledResult<Output>>>;
+export const PING: Procedure<undefined, undefined> = { name: "admin.ping", run: () => undefined };
+
+export function partitionNumbers({ tables }: Pick<EngineAccess, "tables">): number[] {
+  return Array.from({ length: tables.partitions.placement?.count ?? 1 }, (_, partition) => partition);
+}
+
+/** Lets other partitions call the implementations of these procedures. */
+export function serveProcedures(
+  engine: EngineAccess,
+  procedures: ReadonlyArray<Procedure<never, unknown>>,
+): void {
+  for (const procedure of procedures) {
+    const { name, run } = procedure;
+    if (run === undefined) throw new Error(`The procedure ${name} has no implementation`);
+    engine.partitions?.serve(procedure, (input) => run(engine, input));
+  }
+}
+
+/** Runs a procedure in a partition. In this partition, which is the default, that is a plain function call. */
+export async function callPartition<Input, Output>(
+  engine: EngineAccess,
+  partition: number | undefined,
+  procedure: Procedure<Input, Output>,
+  input: Input,
+  options?: CallOptions,
+): Promise<Output> {
+  const own = engine.tables.partitions.placement?.partition ?? 0;
+  const target = partition ?? own;
+  if (target === own && procedure.run !== undefined) return await procedure.run(engine, input);
+  if (engine.partitions === undefined)
+    throw new HoldfastError("partition-unavailable", { partition: target });
+  return await engine.partitions.call(target, procedure, input, options);
+}
+
+/** Runs a procedure in all partitions. Fails if any of them fails, so that a merged response is never partial. */
+export function gather<Input, Output>(
+  engine: EngineAccess,
+  procedure: Procedure<Input, Output>,
+  input: Input,
+  options?: CallOptions,
+): Promise<Output[]> {
+  return Promise.all(
+    partitionNumbers(engine).map((each) => callPartition(engine, each, procedure, input, options)),
+  );
+}
+
+/** Like `gather`, for a procedure that can take long. A partition that is down still fails the request within seconds. */
+export async function askAll<Input, Output>(
+  engine: EngineAccess,
+  procedure: Procedure<Input, Output>,
+  input: Input,
+): Promise<Output[]> {
+  await gather(engine, PING, undefined, RESPONSIVE);
+  return gather(engine, procedure, input, PATIENT);
+}
+
+/** Runs a procedure in the partition of an invocation. */
+export function askOwner<Input, Output>(
+  engine: EngineAccess,
+  id: string,
+  procedure: Procedure<Input, Output>,
+  input: Input,
+  options?: CallOptions,
+): Promise<Output> {
+  return callPartition(engine, engine.tables.partitions.remoteOwnerOf(id), procedure, input, options);
+}
+
+/** Groups invocation IDs by partition. */
+export function byOwner({ tables }: EngineAccess, ids: Iterable<string>): string[][] {
+  return [...Map.groupBy(ids, (id) => tables.partitions.remoteOwnerOf(id)).values()];
+}
+
+/** Runs a procedure once in each partition that owns any of the invocations, and combines the results by ID. */
+export async function askOwners<Rest, Output>(
+  engine: EngineAccess,
+  ids: Iterable<string>,
+  procedure: Procedure<Rest & { readonly ids: readonly string[] }, ReadonlyMap<string, Output>>,
+  rest: Rest,
+  options?: CallOptions,
+): Promise<ReadonlyMap<string, Output>> {
+  const results = await Promise.all(
+    byOwner(engine, ids).map((own) =>
+      askOwner(engine, own[0] ?? "", procedure, { ...rest, ids: own }, options),
+    ),
+  );
+  return new Map(results.flatMap((result) => [...result]));
 }

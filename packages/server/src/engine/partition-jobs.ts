@@ -7,8 +7,8 @@ import { randomUUID } from "node:crypto";
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import type { EngineAccess } from "./engine-access.ts";
-import type { PartitionCalls, Procedure } from "./partition-calls.ts";
+import type { EngineAccess, Procedure } from "./engine-access.ts";
+import { partitionNumbers } from "./partition-calls.ts";
 
 /** A poll returns after `HOLD_MS` without progress, and fails after `POLL_MS` without a response. */
 const HOLD_MS = 1_000;
@@ -18,9 +18,16 @@ const ABANDONED_MS = 120_000;
 const CONFIG_CHECK_MS = 20;
 const CONFIG_CHECKS_MAX = 200;
 
-/** Names a job. A streaming job produces any number of outputs, and any other job produces one. */
-export type Job<Input, Output> = { readonly job: string; readonly signature?: (input: Input) => Output };
-export type JobEngine = Pick<EngineAccess, "partitions" | "tables" | "delay">;
+/** A streaming job produces an output whenever the caller asks for the next one. Any other job produces one output. */
+export type Job<Input, Output> = {
+  readonly job: string;
+  /** The implementation. Without it, the job can run only while several partitions serve it. */
+  readonly run?: (
+    engine: EngineAccess,
+    input: Input,
+    isStopped: IsStopped,
+  ) => Promise<Output> | Outputs<Output>;
+};
 export type IsStopped = () => boolean;
 
 type Start<Input> = { readonly input: Input; readonly configVersion: number };
@@ -34,25 +41,36 @@ type Running<Output> = {
   polls: number;
 };
 
-/** Implements a job that has one output. Does nothing if there is only one partition. */
-export function serveJob<Input, Output>(
-  engine: JobEngine,
+/** Lets other partitions run the implementations of these jobs. */
+export function serveJobs(
+  engine: EngineAccess,
   closing: AbortSignal | undefined,
-  job: Job<Input, Output>,
-  run: (input: Input, isStopped: IsStopped) => Promise<Output>,
+  jobs: ReadonlyArray<Job<never, unknown>>,
 ): void {
-  // oxlint-disable-next-line require-yield
-  serveStream(engine, closing, job, async function* (input, isStopped) {
-    return await run(input, isStopped);
-  });
+  for (const job of jobs)
+    serveJob(engine, closing, job, (input, isStopped) => runLocally(engine, job, input, isStopped));
 }
 
-/** Implements a streaming job. It produces an output only when the caller asks for the next one. */
-export function serveStream<Input, Output>(
-  engine: JobEngine,
+function runLocally<Input, Output>(
+  engine: EngineAccess,
+  { job, run }: Job<Input, Output>,
+  input: Input,
+  isStopped: IsStopped,
+): Outputs<Output> {
+  if (run === undefined) throw new Error(`The job ${job} has no implementation`);
+  return outputsOf(run(engine, input, isStopped));
+}
+
+async function* outputsOf<Output>(result: Promise<Output> | Outputs<Output>): Outputs<Output> {
+  return Symbol.asyncIterator in result ? yield* result : await result;
+}
+
+/** Implements a job. Does nothing if there is only one partition. */
+export function serveJob<Input, Output>(
+  engine: EngineAccess,
   closing: AbortSignal | undefined,
   job: Job<Input, Output>,
-  run: (input: Input, isStopped: IsStopped) => Outputs<Output>,
+  run: (input: Input, isStopped: IsStopped) => Promise<Output> | Outputs<Output>,
 ): void {
   const { partitions } = engine;
   if (partitions === undefined) return;
@@ -70,7 +88,7 @@ export function serveStream<Input, Output>(
       if (checks === CONFIG_CHECKS_MAX) throw unavailable();
       await engine.delay(CONFIG_CHECK_MS);
     }
-    return yield* run(input, () => isClosing() || !jobs.has(id));
+    return yield* outputsOf(run(input, () => isClosing() || !jobs.has(id)));
   }
   partitions.serve(procedureOf(job), async ({ id, start, stop }) => {
     if (stop === true) {
@@ -99,13 +117,14 @@ export function serveStream<Input, Output>(
 
 /** Yields the outputs of a streaming job in one partition. Throws `partition-unavailable` instead of ending early. */
 export async function* streamFrom<Input, Output>(
-  engine: JobEngine,
+  engine: EngineAccess,
   partition: number,
   job: Job<Input, Output>,
   input: Input,
   isStopped?: IsStopped,
 ): Outputs<Output> {
-  const [id, partitions] = [randomUUID(), engine.partitions as PartitionCalls];
+  const [id, partitions] = [randomUUID(), engine.partitions];
+  if (partitions === undefined) return yield* runLocally(engine, job, input, () => isStopped?.() === true);
   const poll = (request: Poll<Input>) =>
     partitions.call(partition, procedureOf(job), request, { timeoutMs: POLL_MS });
   let start: Start<Input> | undefined = { input, configVersion: engine.tables.partitions.configVersion };
@@ -139,13 +158,9 @@ export function tryJob<Input, Output>(
   });
 }
 
-export function partitionNumbers({ tables }: Pick<JobEngine, "tables">): number[] {
-  return Array.from({ length: tables.partitions.placement?.count ?? 1 }, (_, partition) => partition);
-}
-
 /** Runs a job in all partitions concurrently. The output of a partition that is unavailable is undefined. */
 export function tryEverywhere<Input, Output>(
-  engine: JobEngine,
+  engine: EngineAccess,
   job: Job<Input, Output>,
   inputFor: (partition: number) => Input,
   isStopped?: IsStopped,
@@ -159,7 +174,7 @@ export function tryEverywhere<Input, Output>(
 
 /** Runs a job in all partitions concurrently. If one of them fails, the others finish before its error is thrown. */
 export async function runEverywhere<Input, Output>(
-  engine: JobEngine,
+  engine: EngineAccess,
   job: Job<Input, Output>,
   input: Input,
   isStopped?: IsStopped,

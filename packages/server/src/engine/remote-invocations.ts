@@ -15,8 +15,7 @@ import {
 } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
-import type { EngineAccess } from "./engine-access.ts";
-import type { Procedure } from "./partition-calls.ts";
+import type { EngineAccess, Procedure } from "./engine-access.ts";
 
 type InvokeRecord = Extract<RecordBody, { readonly kind: "invoke" }>;
 

@@ -5,8 +5,7 @@
 import { COORDINATOR, runOf, type NewEvent, type ObjectName } from "@holdfast/engine";
 import type { EmitResult, StartedHandler } from "@holdfast/protocol";
 
-import type { EngineAccess } from "./engine-access.ts";
-import type { Procedure } from "./partition-calls.ts";
+import type { EngineAccess, Procedure } from "./engine-access.ts";
 
 /** The event is already accepted, so its response waits only this long for a partition, in ms. */
 const TIMEOUT_MS = 2_000;

@@ -2,8 +2,7 @@
 import { remoteOwnerOfStream, streamOutcome, writtenStream, type WrittenStream } from "@holdfast/engine";
 import { HoldfastError, type Result, type StreamOutcome } from "@holdfast/protocol";
 
-import type { EngineAccess } from "./engine-access.ts";
-import type { Procedure } from "./partition-calls.ts";
+import type { EngineAccess, Procedure } from "./engine-access.ts";
 
 /** How long one call waits for the outcome of an invocation that has not written, in ms. */
 const WAIT_MS = 8_000;

@@ -20,7 +20,7 @@ import {
 import type { Clock } from "../base/clock.ts";
 import type { DiskUse } from "../base/disk-use.ts";
 import type { Engine } from "../engine/engine.ts";
-import { serveJob, serveStream } from "../engine/partition-jobs.ts";
+import { serveJob } from "../engine/partition-jobs.ts";
 import type { HandlerMeter } from "../metrics/handler-meters.ts";
 import { LatestDurations, type Durations } from "../metrics/latest-durations.ts";
 import { backlogMarkChanges, readBacklogMark } from "./backlog-mark.ts";
@@ -84,7 +84,7 @@ export class EngineHistory {
       this.#sample();
       return { liveFrom: this.#history.liveFrom, backlogs: this.#currentBacklogs(selectorOf(query)) };
     });
-    serveStream(engine, signal, INTERVALS, ({ grid, query }) => ownIntervals(this.#history, grid, query));
+    serveJob(engine, signal, INTERVALS, ({ grid, query }) => ownIntervals(this.#history, grid, query));
   }
 
   /** Reads the history of this partition, or of all partitions. */

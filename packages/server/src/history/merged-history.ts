@@ -3,7 +3,8 @@
 import type { HistoryPoint } from "@holdfast/protocol";
 
 import type { Engine } from "../engine/engine.ts";
-import { partitionNumbers, runEverywhere, streamFrom, type Job } from "../engine/partition-jobs.ts";
+import { partitionNumbers } from "../engine/partition-calls.ts";
+import { runEverywhere, streamFrom, type Job } from "../engine/partition-jobs.ts";
 import { selectorOf, type HistoryQuery } from "./history-query.ts";
 import type { History, Reading } from "./history.ts";
 import { Interval, NO_BUCKETS, type StoredInterval } from "./interval.ts";

@@ -4,7 +4,8 @@ import { HoldfastError } from "@holdfast/protocol";
 
 import { collectWaits } from "../deadlocks/wait-graph.ts";
 import type { Engine } from "../engine/engine.ts";
-import { partitionNumbers, runJob, tryEverywhere } from "../engine/partition-jobs.ts";
+import { partitionNumbers } from "../engine/partition-calls.ts";
+import { runJob, tryEverywhere } from "../engine/partition-jobs.ts";
 import { combineFindings, withLowerBounds, withoutPassedOn, withRemoteCauses } from "./combine-findings.ts";
 import type { FindingSource, TakeFindings } from "./detectors.ts";
 import type { Ledger } from "./ledger.ts";

@@ -4,9 +4,8 @@ import { COORDINATOR, placeOf, type DocumentChange, type Outcome } from "@holdfa
 import { HoldfastError } from "@holdfast/protocol";
 
 import { documentsUnder, documentText } from "../engine/documents.ts";
-import type { EngineAccess } from "../engine/engine-access.ts";
+import type { EngineAccess, PartitionCalls, Procedure } from "../engine/engine-access.ts";
 import type { Engine } from "../engine/engine.ts";
-import type { PartitionCalls, Procedure } from "../engine/partition-calls.ts";
 import { refusalOf } from "../ingress/outcome.ts";
 import { handlerOf, keyOwner, type KeyOwner, type Rejection, type RowTarget } from "./rejection.ts";
 

@@ -11,8 +11,8 @@ import type { Node } from "../cluster/node.ts";
 import type { PartitionLeader } from "../cluster/partition-peers.ts";
 import { isForPartition, MISDIRECTED, PARTITION_HEADER, type PeerHandler } from "../cluster/peer-link.ts";
 import { REPORT_HEADER, type Roster } from "../cluster/roster.ts";
+import type { Procedure } from "../engine/engine-access.ts";
 import type { Engine } from "../engine/engine.ts";
-import type { Procedure } from "../engine/partition-calls.ts";
 import type { ServerLog } from "../logging/server-log.ts";
 import type { PartitionHost, SharedLogHost } from "./partition-host.ts";
 

@@ -1,4 +1,3 @@
-import { outputIn, STEP_OUTPUT } from "../admin/invocations/step-output.ts";
 import { CANCEL_WRITERS, cancelOwnWriters } from "../engine/cancel-writers.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import {
@@ -14,7 +13,6 @@ export function serveStreamProcedures(engine: EngineAccess): void {
   engine.partitions?.serve(DESCRIBE_WRITER, (input) => describeWriter(engine, input));
   engine.partitions?.serve(AWAIT_WRITER, (input) => awaitWriter(engine, input));
   engine.partitions?.serve(CANCEL_WRITERS, (input) => cancelOwnWriters(engine, input));
-  engine.partitions?.serve(STEP_OUTPUT, (input) => outputIn(engine, input));
   engine.partitions?.serve(CONFIRM_RECEIPT, (input) => confirmReceipt(engine, input));
   engine.partitions?.serve(FIND_SUBSCRIBERS, (input) => findSubscribers(engine, input));
 }

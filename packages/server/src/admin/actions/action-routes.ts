@@ -9,6 +9,7 @@ import {
   type InvocationAction,
 } from "@holdfast/protocol";
 
+import { askAll, PING } from "../../engine/partition-calls.ts";
 import {
   boolean,
   count,
@@ -30,7 +31,6 @@ import {
 import { requireInvocation, resolveFilter } from "../invocations/invocation-lookup.ts";
 import { readFilter } from "../invocations/invocation-search.ts";
 import { acceptsLargeNumbers } from "../large-numbers.ts";
-import { askAll, PING } from "../partitions/gather.ts";
 import { requireRole } from "../route-roles.ts";
 import { actionShape, readAction, type ActionRequest } from "./action-request.ts";
 import { actOn } from "./judge-moves.ts";

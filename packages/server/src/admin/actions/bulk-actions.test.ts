@@ -294,8 +294,46 @@ test("a move that only resumes rewrites its job only for listed invocations, and
   const order = { request: readAction("move", { resume: true }), filter: { service: "orders" } };
   assert.equal((await crashDuring([...engine.log], order, 0.9)).length, 200);
   const { id, leftOutCount, leftOut } = await finished(engine, order);
-  const rewrites = engine.log.filter(
-    ({ body, documents }) => body.kind === "move" && documents?.some(({ key }) => key === `jobs/${id}`),
+  const rewrites = engine.log.filter(({ documents }) => documents?.some(({ key }) => key === `jobs/${id}`));
+  // The job is written when it is accepted, planned and finished, and after the two slices that it lists.
+  assert.deepEqual([leftOutCount, leftOut.length, rewrites.length], [200, 100, 5]);
+});
+
+/** Returns the log of a bulk restart of five orders up to its second restart, and the job's ID. */
+async function interruptedRestart(): Promise<{ log: LogRecord[]; id: string }> {
+  const engine = await shop();
+  for (let count = 0; count < 5; count++)
+    for (const id of (await ordered(engine)).toReversed()) fail(engine, id);
+  const order = { request: readAction("restart", {}), filter: { service: "orders" }, repeat: true };
+  const { id } = await finished(engine, order);
+  const second = engine.log.filter(({ body }) => body.kind === "restart")[1];
+  return { log: engine.log.slice(0, engine.log.indexOf(second) + 1), id };
+}
+
+test("resumes the job of an older server, which has a position within a slice and no links", async () => {
+  const { log, id } = await interruptedRestart();
+  const documents = [{ key: `job-places/${id}`, text: '{"next":2,"done":2,"failedCount":0}' }];
+  const engine = await engineAfter(
+    log.map((each) => (each.body.kind === "restart" ? { ...each, documents } : each)),
   );
-  assert.deepEqual([leftOutCount, leftOut.length, rewrites.length], [200, 100, 100]);
+  const progress = bulkActions(engine).get(id);
+  while (!progress.finished) await nextTurn();
+  const restarts = engine.log.flatMap(({ body }) => (body.kind === "restart" ? [body.id] : []));
+  assert.deepEqual([progress.done, restarts.length, new Set(restarts).size], [5, 5, 5]);
+  assert.deepEqual(
+    progress.restarted?.map((each) => each.id),
+    restarts,
+  );
+});
+
+test("a running job keeps its links after its audit entry is removed", async (t) => {
+  const { log, id } = await interruptedRestart();
+  const engine = await engineAfter(log);
+  const swept = Promise.withResolvers<void>();
+  t.mock.method(engine, "pause", (priority) => (priority === "urgent" ? swept.promise : undefined));
+  const actions = bulkActions(engine);
+  await new AuditLog(engine, { keptMs: 0, entriesMax: 0 }).sweep((entryId) => actions.isRunning(entryId));
+  swept.resolve();
+  while (!actions.get(id).finished) await nextTurn();
+  assert.equal(engine.log.filter(({ body }) => body.kind === "restart").length, 5);
 });

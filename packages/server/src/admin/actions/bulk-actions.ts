@@ -10,15 +10,11 @@ import { HoldfastError, type BulkProgress } from "@holdfast/protocol";
 import { iso } from "../../base/shown-time.ts";
 import { auditDocument } from "../../engine/audit-entry.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { auditLink } from "../audit/audit-links.ts";
 import type { AuditLog } from "../audit/audit-log.ts";
 import { orderDetail } from "../audit/audit-words.ts";
-import { eachMatch, newestMatchFirst, type Match } from "../invocations/invocation-search.ts";
 import { bulkAction, changeAction, type OperatorAction } from "../operator-actions.ts";
 import type { Operator } from "../operators.ts";
-import { performRestart } from "../restart/perform-restart.ts";
-import type { ActionRequest, Verdicts } from "./action-request.ts";
-import { namedSteps, requireMatches, withOwnChoices } from "./bulk-choices.ts";
+import { namedSteps, requireMatches } from "./bulk-choices.ts";
 import {
   filterText,
   forgottenJob,
@@ -36,18 +32,8 @@ import {
   type Steps,
 } from "./bulk-job.ts";
 import { graphFor, planBulk, restartOf } from "./bulk-plan.ts";
-import {
-  mostFrequent,
-  noteFailure,
-  notePreview,
-  noteRestart,
-  noteResults,
-  noteSkipped,
-  SHOWN_MAX,
-  type Previews,
-} from "./bulk-progress.ts";
-import { ENDINGS, hasGoneOn, previewStep, restartResult, rowOf, whySkipped } from "./bulk-steps.ts";
-import { performAction, previewAction } from "./invocation-actions.ts";
+import { mostFrequent, notePreview, noteRestart, noteResults, SHOWN_MAX } from "./bulk-progress.ts";
+import { ENDINGS, type SliceOptions } from "./bulk-steps.ts";
 import { PartitionedJob } from "./partitioned-job.ts";
 import { StepTally } from "./step-tally.ts";
 
@@ -57,13 +43,8 @@ const RUNNING_MAX = 4;
 const REMEMBERED_MAX = 100;
 
 export type BulkDeps = {
-  /** Runs the replay checks for a move. If absent, a move applies only to invocations that may be moved without a check. */
-  readonly judgeMoves?: (
-    engine: EngineAccess,
-    request: ActionRequest,
-    ids: Iterable<string>,
-    verdicts: Verdicts,
-  ) => Promise<void>;
+  /** Replaces the replay checks of a move in this partition. */
+  readonly judgeMoves?: SliceOptions["checkMoves"];
   readonly engine: EngineAccess;
   readonly audit: AuditLog;
   readonly onDefect: (error: unknown) => void;
@@ -75,8 +56,6 @@ export class BulkActions {
   readonly #engine: EngineAccess;
   /** The jobs, in start order. */
   readonly #jobs = new Map<string, Job>();
-  /** The verdicts of the moves that are in progress. */
-  readonly #verdicts = new Map<Job, Verdicts>();
   /**
    * The errors of jobs that have an unreadable document, by job id. These jobs do not run, and their documents are neither
    * changed nor removed.
@@ -106,6 +85,11 @@ export class BulkActions {
 
   get(id: string): BulkProgress {
     return this.#job(id).progress;
+  }
+
+  /** Returns true if the job with this audit entry has not finished. */
+  isRunning(entryId: string): boolean {
+    return [...this.#jobs.values()].some(({ audit, progress }) => audit.id === entryId && !progress.finished);
   }
 
   /** Finds a job by its id or by a unique prefix of it. */
@@ -201,11 +185,12 @@ export class BulkActions {
 
   async #run(job: Job): Promise<void> {
     const { progress, order } = job;
+    const executor = new PartitionedJob(this.#engine, job, this.#deps.judgeMoves);
     let steps: Steps = { alone: [], through: [] };
     try {
-      steps = await this.#stepsOf(job);
+      steps = await this.#stepsOf(job, executor);
       if (order.dryRun) progress.done = steps.alone.length + steps.through.length;
-      else await this.#follow(job, steps);
+      else await this.#follow(job, executor, steps);
     } catch (error) {
       // The next server process resumes the job.
       if (error instanceof HoldfastError && ENDINGS.has(error.code)) return;
@@ -213,7 +198,6 @@ export class BulkActions {
       if (!(error instanceof HoldfastError)) this.#deps.onDefect(error);
       else if (error.code === "document-unreadable") this.#setAside(progress.id, error);
     }
-    this.#verdicts.delete(job);
     progress.finished = true;
     progress.finishedAt = iso(this.#engine.now());
     if (order.dryRun || this.#unreadable.has(progress.id)) return;
@@ -228,7 +212,7 @@ export class BulkActions {
   }
 
   /** Creates the plan, or reads the plan that an earlier process created. */
-  async #stepsOf(job: Job): Promise<Steps> {
+  async #stepsOf(job: Job, executor: PartitionedJob): Promise<Steps> {
     const { progress, order } = job;
     const { tables } = this.#engine;
     if (job.isPlanned) {
@@ -244,9 +228,7 @@ export class BulkActions {
     progress.leftOutCount = 0;
     const leftovers = leftoverRemovals(tables, progress.id);
     if (leftovers.length > 0) await this.#keep(leftovers);
-    const partitioned = this.#partitioned(job);
-    const found = await this.#find(job, partitioned);
-    if (order.request.action === "move" && partitioned === undefined) await this.#judge(job, found.keys());
+    const found = await executor.find();
     const reasons = new Map<string, number>();
     const tally = order.dryRun ? new StepTally() : undefined;
     const previews = { reasons, tally, unmatched: new Set(namedSteps(order.request)) };
@@ -259,16 +241,12 @@ export class BulkActions {
       includeCancelled: order.includeCancelled === true || order.filter.ids !== undefined,
       keepsSends: typeof order.request.fromCommand === "string",
     };
-    const graph = await (partitioned?.retrying(() => graphFor(ids, options)) ?? graphFor(ids, options));
+    const graph = await executor.retrying(() => graphFor(ids, options));
     const plan = await planBulk(ids, graph, {
       ...options,
       isRefused: async (id) => {
         const wasOpen = found.get(id) !== "completed";
-        if (partitioned === undefined)
-          return (
-            !(wasOpen && hasGoneOn(this.#engine, order.request, id)) && this.#isRefused(job, id, previews)
-          );
-        const result = await partitioned.preview(id);
+        const result = await executor.preview(id);
         return !(wasOpen && result.hasGoneOn === true) && notePreview(job, id, result, previews);
       },
       pause: () => {
@@ -289,165 +267,44 @@ export class BulkActions {
     return steps;
   }
 
-  /** Returns undefined if there is only one partition. */
-  #partitioned(job: Job): PartitionedJob | undefined {
-    return this.#engine.partitions === undefined ? undefined : new PartitionedJob(this.#engine, job);
-  }
-
-  /** Returns the matches with their statuses, oldest first. Beyond the limit, only the newest are kept. */
-  async #find(
-    { progress, order, orderedAt }: Job,
-    partitioned: PartitionedJob | undefined,
-  ): Promise<ReadonlyMap<string, string>> {
-    const { filter, limit } = order;
-    const createdBefore = Math.min(orderedAt + 1, filter.createdBefore ?? Number.POSITIVE_INFINITY);
-    if (partitioned !== undefined) return partitioned.find({ ...filter, createdBefore });
-    const found: Match[] = [];
-    for await (const matches of eachMatch(this.#engine, { ...filter, createdBefore })) {
-      for (const match of matches) found.push(match);
-      progress.matched = Math.min(found.length, limit);
-      if (progress.stopped !== undefined) break;
-    }
-    const newest = found.toSorted(newestMatchFirst).slice(0, limit);
-    return new Map(newest.toReversed().map(({ id, columns }) => [id, columns.status]));
-  }
-
-  async #judge(job: Job, ids: Iterable<string>): Promise<void> {
-    const verdicts = this.#verdicts.get(job) ?? new Map();
-    this.#verdicts.set(job, verdicts);
-    await this.#deps.judgeMoves?.(this.#engine, job.order.request, ids, verdicts);
-  }
-
-  #requestOf(job: Job): ActionRequest {
-    const verdicts = this.#verdicts.get(job);
-    return verdicts === undefined ? job.order.request : { ...job.order.request, verdicts };
-  }
-
-  /** Returns true if the action would be rejected. Otherwise adds the preview to `previews`. */
-  async #isRefused(job: Job, id: string, previews: Previews): Promise<boolean> {
-    try {
-      const request = { ...this.#requestOf(job), dryRun: job.order.dryRun };
-      return notePreview(job, id, await previewStep(this.#engine, id, request), previews);
-    } catch (error) {
-      noteFailure(job, id, error);
-      return true;
-    }
-  }
-
-  async #follow(job: Job, { alone, through }: Steps): Promise<void> {
+  async #follow(job: Job, executor: PartitionedJob, { alone, through }: Steps): Promise<void> {
     const { progress, refusedTops } = job;
-    const next = readPlace(this.#engine.tables, progress.id)?.next ?? 0;
-    if (next > 0 && this.#engine.partitions === undefined) this.#findRestarted(job, alone.slice(0, next));
+    let next = readPlace(this.#engine.tables, progress.id)?.next ?? 0;
+    if (job.order.request.action === "restart") this.#findRestarted(job, alone.slice(0, next));
     const below = new Map<string, number>();
     for (const { top } of through) below.set(top, (below.get(top) ?? 0) + 1);
-    await this.#performEach(job, alone, { from: next, offset: 0, below });
+    /** `offset` is the position of the first id in the whole plan. */
+    const performEach = async (ids: readonly string[], offset: number): Promise<void> => {
+      // A position becomes durable during the next slice. If a crash loses it, the links prevent repeated steps.
+      let storeErrors: Promise<unknown[]> = Promise.resolve([]);
+      while (next - offset < ids.length && progress.stopped === undefined) {
+        const slice = ids.slice(next - offset, next - offset + SLICE);
+        const { results, errors } = await executor.perform(slice);
+        const faults = [...errors, ...(await storeErrors), ...noteResults(job, results, below)];
+        if (faults.length > 0) throw faults[0];
+        next += slice.length;
+        const documents = [placeDocument(progress, next), ...(job.hasNewLines ? [jobDocument(job)] : [])];
+        storeErrors = this.#keep(documents).then(
+          () => [],
+          (error: unknown) => [error],
+        );
+      }
+      for (const error of await storeErrors) throw error;
+    };
+    await performEach(alone, 0);
     // The action was meant to propagate to these invocations from their callers. Those callers have since completed, so act
     // on the invocations directly.
     const left = through.filter(({ top }) => refusedTops.includes(top)).map(({ id }) => id);
-    const from = Math.max(0, next - alone.length);
-    await this.#performEach(job, left, { from, offset: alone.length, below: new Map() });
+    await performEach(left, alone.length);
   }
 
-  /**
-   * Performs the action on each id, in slices. `below` maps an id to the number of other invocations to which the action
-   * propagates from it. `offset` is the position of the first id in the whole plan.
-   */
-  async #performEach(
-    job: Job,
-    ids: readonly string[],
-    {
-      from,
-      offset,
-      below,
-    }: { readonly from: number; readonly offset: number; readonly below: ReadonlyMap<string, number> },
-  ): Promise<void> {
-    const partitioned = this.#partitioned(job);
-    for (let at = from; at < ids.length && job.progress.stopped === undefined; at += SLICE) {
-      const slice = ids.slice(at, at + SLICE);
-      if (partitioned !== undefined) {
-        const { results, errors } = await partitioned.perform(slice);
-        const faults = [...errors, ...noteResults(job, results, below)];
-        if (faults.length > 0) throw faults[0];
-        const place = placeDocument(job.progress, offset + at + slice.length);
-        await this.#keep(job.hasNewLines ? [place, jobDocument(job)] : [place]);
-        continue;
-      }
-      if (job.order.request.action === "move") await this.#judge(job, slice);
-      if (job.order.request.action === "restart") await this.#restartEach(job, slice, offset + at);
-      else
-        await Promise.all(
-          slice.map((id, index) => this.#perform(job, id, offset + at + index + 1, below.get(id) ?? 0)),
-        );
-    }
-  }
-
-  /** Planning a restart can take several ticks, so each one waits until the previous one has been proposed. */
-  async #restartEach(job: Job, ids: readonly string[], offset: number): Promise<void> {
-    const restarts: Array<Promise<void>> = [];
-    for (const [index, id] of ids.entries()) {
-      await this.#engine.pause("urgent");
-      if (job.progress.stopped !== undefined) break;
-      const proposed = Promise.withResolvers<void>();
-      restarts.push(this.#perform(job, id, offset + index + 1, 0, proposed.resolve));
-      await Promise.race([proposed.promise, Promise.all(restarts)]);
-    }
-    await Promise.all(restarts);
-  }
-
-  /**
-   * Performs the action on one invocation. `next` is the plan position after this invocation. Plan positions must appear in
-   * the log in order. The record is therefore proposed synchronously, except for a restart, which calls `onProposed`.
-   */
-  async #perform(
-    job: Job,
-    id: string,
-    next: number,
-    reached: number,
-    onProposed = (): void => {},
-  ): Promise<void> {
-    const { progress } = job;
-    const request = this.#requestOf(job);
-    // Update the counters first, because they are stored in the same record as the change.
-    let counted = 1 + reached;
-    progress.done += counted;
-    if (hasGoneOn(this.#engine, request, id)) return;
-    try {
-      const row = rowOf(this.#engine, id);
-      const skipped = whySkipped(this.#engine, row, job.order.request);
-      if (skipped !== undefined) {
-        noteSkipped(job, id, skipped);
-        progress.done -= counted;
-        counted = 0;
-      }
-      const { action } = request;
-      if (
-        action !== "restart" &&
-        previewAction(this.#engine, row, { ...request, action }).outcome === "unchanged"
-      )
-        return;
-      const own = namedSteps(request).length > 0 ? await withOwnChoices(this.#engine, id, request) : request;
-      const documents = [placeDocument(progress, next), auditLink(job.audit, id)];
-      // Store new rejections in the same record as the plan position, so that a crash cannot lose them.
-      if (job.hasNewLines) documents.push(jobDocument(job));
-      const response =
-        action === "restart"
-          ? await performRestart(this.#engine, id, own, { documents, onProposed })
-          : await performAction(this.#engine, row, request, documents);
-      noteRestart(progress, id, restartResult(this.#engine, response));
-    } catch (error) {
-      progress.done -= counted;
-      noteFailure(job, id, error);
-      if (reached > 0) job.refusedTops.push(id);
-    }
-  }
-
-  /** Rebuilds the list of restarts from the invocations, because the job is not stored after each restart. */
-  #findRestarted(job: Job, ids: readonly string[]): void {
-    if (job.order.request.action !== "restart") return;
-    job.progress.restarted = [];
+  /** Completes the list of restarts. Older servers with one partition did not store it with the position. */
+  #findRestarted({ progress }: Job, ids: readonly string[]): void {
     for (const id of ids) {
-      noteRestart(job.progress, id, { newInvocationId: restartOf(this.#engine.tables, id) });
-      if (job.progress.restarted.length >= SHOWN_MAX) return;
+      const { restarted = [], done } = progress;
+      if (restarted.length >= Math.min(done, SHOWN_MAX)) return;
+      if (!restarted.some((each) => each.id === id))
+        noteRestart(progress, id, { newInvocationId: restartOf(this.#engine.tables, id) });
     }
   }
 

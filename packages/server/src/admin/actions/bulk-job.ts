@@ -5,8 +5,8 @@
  *   accepted, and again whenever it has new entries.
  * - The plan: the ordered list of invocations to act on. It is written before the first change, because repeating the
  *   search after changes have been made would give different results.
- * - The place: the current position in the plan. It is written in the same record as each change, so the two stay
- *   consistent after a crash.
+ * - The place: the current position in the plan. It is written after each slice. After a crash, the audit links show
+ *   which later steps were performed. See `bulk-steps.ts`.
  */
 
 import type { DocumentChange, Tables } from "@holdfast/engine";
@@ -67,7 +67,7 @@ export type Job = {
 };
 
 /**
- * The job's position and counters, updated for each invocation. `next` is the plan position after the last processed
+ * The job's position and counters, updated for each slice. `next` is the plan position after the last processed
  * invocation.
  */
 export type Place = Pick<BulkProgress, "done" | "failedCount" | "waitingForLock" | "skippedCallees"> & {

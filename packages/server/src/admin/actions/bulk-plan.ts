@@ -13,7 +13,7 @@ import type { InvocationAction } from "@holdfast/protocol";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { lostEditReason } from "../restart/aborted-restart.ts";
 import { withPauses } from "../restart/pausing.ts";
-import { loadGraph, localGraph, type CallGraph, type CallNode } from "./call-graph.ts";
+import { loadGraph, type CallGraph, type CallNode } from "./call-graph.ts";
 
 export type BulkPlan = {
   readonly alone: string[];
@@ -37,10 +37,7 @@ export type PlanOptions = {
   readonly pause: () => Promise<void> | undefined;
 };
 
-/**
- * Returns the graph for `planBulk`. With several partitions, it is a copy of what the plan needs. With `needsNodes`, it has the
- * nodes of `ids` for every action.
- */
+/** Copies the graph that `planBulk` needs. With `needsNodes`, it has the nodes of `ids` for every action. */
 export async function graphFor(
   ids: ReadonlySet<string>,
   {
@@ -51,7 +48,6 @@ export async function graphFor(
   }: Pick<PlanOptions, "engine" | "action" | "includeCancelled" | "keepsSends">,
   needsNodes = false,
 ): Promise<CallGraph> {
-  if (engine.partitions === undefined) return localGraph(engine.tables);
   const isRestart = action === "restart";
   const callers = needsNodes || isRestart || action === "cancel" || action === "kill";
   return await loadGraph(engine, ids, {
@@ -98,7 +94,7 @@ function* whyLeftOut(
   id: string,
 ): Work<string | undefined> {
   const { repeat, includeCancelled, keepsSends } = options;
-  const calledOff = includeCancelled ? undefined : yield* graph.whyCalledOff(id);
+  const calledOff = includeCancelled ? undefined : graph.whyCalledOff(id);
   if (calledOff !== undefined)
     return `${calledOff}: to restart it anyway, pass its id or --include-cancelled`;
   const original = graph.node(id)?.original;
@@ -147,7 +143,7 @@ function* findCaller(
   for (const each of seen) {
     yield ROW_COST;
     const caller = graph.node(each)?.firstSource;
-    if (caller === undefined || (keepsSends && (yield* graph.hasSent(caller, each)))) break;
+    if (caller === undefined || (keepsSends && graph.hasSent(caller, each))) break;
     if (caller !== id && isFound(caller)) return caller;
     seen.add(caller);
   }

@@ -72,7 +72,7 @@ function errorOf({ code, message, questions = [] }: NonNullable<StepResult["erro
   return new HoldfastError(code, { questions }, { message });
 }
 
-export function noteSkipped(job: Job, id: string, reason: string): void {
+function noteSkipped(job: Job, id: string, reason: string): void {
   const { progress } = job;
   progress.leftOutCount += 1;
   if (progress.leftOut.length >= SHOWN_MAX) return;
@@ -94,8 +94,8 @@ export function noteRestart(progress: Progress, id: string, result: StepResult):
 }
 
 /** Records that the action was rejected for an invocation. Rethrows errors that affect all invocations. */
-export function noteFailure(job: Job, id: string, error: unknown): void {
-  if (!(error instanceof HoldfastError) || isServersFault(error)) throw error;
+function noteFailure(job: Job, id: string, error: HoldfastError): void {
+  if (isServersFault(error)) throw error;
   const { progress } = job;
   progress.failedCount += 1;
   noteQuestions(job, error);

@@ -2,7 +2,7 @@
  * The parts of a bulk action that run in the partitions of its invocations. Partition 0 stores the job and its plan.
  *
  * Each change is stored with a link to the job's audit entry. A step whose link exists is not performed again, so partition 0
- * can repeat a slice after a crash or a lost response.
+ * can repeat a slice after a crash or a lost response. The text of a link is the step's `skipped`, if any.
  */
 
 import type { Invocation } from "@holdfast/engine";
@@ -10,21 +10,19 @@ import {
   HoldfastError,
   restartQuestionsOf,
   type AuditEntry,
-  type InvocationActionResponse,
   type RestartPlan,
   type RestartQuestion,
 } from "@holdfast/protocol";
 
-import type { EngineAccess } from "../../engine/engine-access.ts";
-import { auditLink, hasLink } from "../audit/audit-links.ts";
+import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
+import { auditLink, readLink } from "../audit/audit-links.ts";
 import {
   eachMatch,
   newestMatchFirst,
   type Match,
   type ReadFilter,
 } from "../invocations/invocation-search.ts";
-import type { Part } from "../partitions/gather.ts";
-import { previewRestart } from "../restart/perform-restart.ts";
+import { previewRestart, performRestart } from "../restart/perform-restart.ts";
 import type { ActionRequest, Verdicts } from "./action-request.ts";
 import { namedSteps, withOwnChoices } from "./bulk-choices.ts";
 import { restartOf } from "./bulk-plan.ts";
@@ -42,7 +40,10 @@ export function isInterruption({ code }: HoldfastError): boolean {
 
 export type Found = { readonly id: string; readonly status: string; readonly createdAt: number };
 
-export const BULK_MATCHES: Part<{ readonly filter: ReadFilter; readonly limit: number }, readonly Found[]> = {
+export const BULK_MATCHES: Procedure<
+  { readonly filter: ReadFilter; readonly limit: number },
+  readonly Found[]
+> = {
   name: "admin.bulk-matches",
   async run(engine, { filter, limit }) {
     const found: Match[] = [];
@@ -71,7 +72,7 @@ export type StepResult = {
 };
 
 /** Without `entry`, the steps are only previewed. */
-type Steps = {
+export type Slice = {
   readonly ids: readonly string[];
   readonly request: ActionRequest;
   readonly entry?: AuditEntry;
@@ -80,7 +81,7 @@ type Steps = {
 /** The slice that each partition is performing for each job. A repeated slice waits for it, and then finds its links. */
 const performing = new WeakMap<object, Map<string, Promise<unknown>>>();
 
-export const BULK_STEPS: Part<Steps, ReadonlyMap<string, StepResult>> = {
+export const BULK_STEPS: Procedure<Slice, ReadonlyMap<string, StepResult>> = {
   name: "admin.bulk-steps",
   run(engine, steps) {
     const job = steps.entry?.id;
@@ -93,43 +94,56 @@ export const BULK_STEPS: Part<Steps, ReadonlyMap<string, StepResult>> = {
   },
 };
 
-async function runSteps(
+/** What only the partition that stores the job can provide. */
+export type SliceOptions = {
+  /** The results of the job's earlier replay checks. */
+  readonly verdicts?: Verdicts;
+  readonly checkMoves?: typeof judgeMoves | undefined;
+  readonly isStopped?: () => boolean;
+};
+
+/** Returns the results in the order of the slice. No step is still running when it returns or throws. */
+export async function runSteps(
   engine: EngineAccess,
-  { ids, request: given, entry }: Steps,
+  { ids, request: given, entry }: Slice,
+  { verdicts = new Map(), checkMoves = judgeMoves, isStopped }: SliceOptions = {},
 ): Promise<ReadonlyMap<string, StepResult>> {
-  const verdicts: Verdicts = new Map();
-  if (given.action === "move") await judgeMoves(engine, given, ids, verdicts);
+  if (given.action === "move") await checkMoves(engine, given, ids, verdicts);
   const request = given.action === "move" ? { ...given, verdicts } : given;
-  const results = new Map<string, StepResult>();
-  const run = async (id: string): Promise<void> => {
+  const errors: unknown[] = [];
+  const run = async (id: string, onProposed?: () => void): Promise<[string, StepResult]> => {
     const before = entry === undefined ? { hasGoneOn: hasGoneOn(engine, request, id) } : {};
     try {
       const result = await (entry === undefined
         ? previewStep(engine, id, request)
-        : perform(engine, id, request, entry));
-      results.set(id, { ...before, ...result });
+        : perform(engine, id, request, entry, onProposed));
+      return [id, { ...before, ...result }];
     } catch (error) {
       // A restart also needs the partitions of its callees.
-      if (!(error instanceof HoldfastError) || isInterruption(error)) throw error;
-      const { code, message } = error;
-      results.set(id, { ...before, error: { code, message, questions: restartQuestionsOf(error) } });
+      if (error instanceof HoldfastError && !isInterruption(error)) {
+        const { code, message } = error;
+        return [id, { ...before, error: { code, message, questions: restartQuestionsOf(error) } }];
+      }
+      errors.push(error);
+      return [id, {}];
     }
   };
-  if (entry !== undefined && request.action !== "restart") await Promise.all(ids.map(run));
+  const steps: Array<ReturnType<typeof run>> = [];
+  if (entry !== undefined && request.action !== "restart") steps.push(...ids.map((id) => run(id)));
   else
     for (const id of ids) {
       await engine.pause("urgent");
-      await run(id);
+      if (errors.length > 0 || (entry !== undefined && isStopped?.() === true)) break;
+      // Planning a restart can take several ticks. The next one waits until it is proposed, but not until it is durable.
+      await new Promise<void>((resolve) => void steps.push(run(id, resolve).finally(resolve)));
     }
+  const results = new Map(await Promise.all(steps));
+  if (errors.length > 0) throw errors[0];
   return results;
 }
 
 /** Throws if the action would be rejected. */
-export async function previewStep(
-  engine: EngineAccess,
-  id: string,
-  request: ActionRequest,
-): Promise<StepResult> {
+async function previewStep(engine: EngineAccess, id: string, request: ActionRequest): Promise<StepResult> {
   const row = rowOf(engine, id);
   const { action } = request;
   if (action !== "restart") {
@@ -146,43 +160,50 @@ async function perform(
   id: string,
   request: ActionRequest,
   entry: AuditEntry,
+  onProposed = (): void => {},
 ): Promise<StepResult> {
   const { action } = request;
-  if (hasLink(engine.tables, entry, id))
-    return action === "restart" ? { newInvocationId: restartOf(engine.tables, id) } : {};
+  const link = readLink(engine.tables, entry, id);
+  if (link !== undefined)
+    return action === "restart"
+      ? restartResult(engine, restartOf(engine.tables, id))
+      : { skipped: link || undefined };
   if (hasGoneOn(engine, request, id)) return {};
   const row = rowOf(engine, id);
   const skipped = whySkipped(engine, row, request);
-  if (action !== "restart" && previewAction(engine, row, { ...request, action }).outcome === "unchanged")
+  const documents = [auditLink(entry, id, skipped)];
+  if (action !== "restart") {
+    if (previewAction(engine, row, { ...request, action }).outcome !== "unchanged")
+      await performAction(engine, row, request, documents);
     return { skipped };
-  const own = action === "restart" ? await withOwnChoices(engine, id, request) : request;
-  const response = await performAction(engine, row, own, [auditLink(entry, id)]);
-  return { skipped, ...restartResult(engine, response) };
+  }
+  const own = await withOwnChoices(engine, id, request);
+  const { outcome, newInvocationId, skippedCallees } = await performRestart(engine, id, own, {
+    documents,
+    onProposed,
+  });
+  return outcome === "done" ? { ...restartResult(engine, newInvocationId), skippedCallees } : {};
 }
 
-/** Returns an empty result unless the response is that of a new restart. */
-export function restartResult(
-  { tables }: EngineAccess,
-  { outcome, newInvocationId, skippedCallees }: InvocationActionResponse,
-): StepResult {
-  if (outcome !== "done" || newInvocationId === undefined) return {};
+function restartResult({ tables }: EngineAccess, newInvocationId: string | undefined): StepResult {
+  if (newInvocationId === undefined) return {};
   const row = tables.invocations.get(newInvocationId);
   const state = row?.inherited?.state;
   // A restart can get its lock and fail before the response is read.
   const isWaitingForLock =
     row?.extras?.isOutdated === true || (state?.rereads === false && state.changed?.length !== 0);
-  return { newInvocationId, isWaitingForLock, skippedCallees };
+  return { newInvocationId, isWaitingForLock };
 }
 
 /** Returns true if a resume has nothing left to do, because the invocation completed on its own after the search found it. */
-export function hasGoneOn({ tables }: EngineAccess, { action }: ActionRequest, id: string): boolean {
+function hasGoneOn({ tables }: EngineAccess, { action }: ActionRequest, id: string): boolean {
   if (action !== "resume") return false;
   const row = tables.invocations.get(id);
   return row === undefined || row.status === "completed";
 }
 
 /** Returns the reason if the invocation is already on the target of a move. */
-export function whySkipped(
+function whySkipped(
   engine: EngineAccess,
   row: Readonly<Invocation>,
   request: ActionRequest,
@@ -192,7 +213,7 @@ export function whySkipped(
   return `already on ${deployment}${resumesPaused(row, request) ? "; the move only resumes it" : ""}`;
 }
 
-export function rowOf({ tables }: EngineAccess, id: string): Readonly<Invocation> {
+function rowOf({ tables }: EngineAccess, id: string): Readonly<Invocation> {
   const row = tables.invocations.get(id);
   // The invocation has completed since the search, and was not retained.
   if (row === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });

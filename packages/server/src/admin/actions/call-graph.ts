@@ -1,16 +1,9 @@
 /** The relations between invocations that the plan of a bulk action depends on. */
 
-import {
-  type Invocation,
-  isAbortedRestart,
-  restartOf,
-  type Tables,
-  usesRestateSdk,
-  type Work,
-} from "@holdfast/engine";
+import { type Invocation, isAbortedRestart, restartOf, type Tables, usesRestateSdk } from "@holdfast/engine";
 
-import type { EngineAccess } from "../../engine/engine-access.ts";
-import { askOwner, askOwners, type Part } from "../partitions/gather.ts";
+import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
+import { askOwner, askOwners } from "../../engine/partition-calls.ts";
 import { type OutdatedRestart, outdatedRestartOf } from "../restart/aborted-restart.ts";
 import { newestOf } from "../restart/history.ts";
 import { Sends, whyCalledOff } from "../restart/left-out.ts";
@@ -38,8 +31,8 @@ export type CallNode = {
 
 export type CallGraph = {
   node(id: string): CallNode | undefined;
-  hasSent(sender: string, id: string): Work<boolean>;
-  whyCalledOff(id: string): Work<string | undefined>;
+  hasSent(sender: string, id: string): boolean;
+  whyCalledOff(id: string): string | undefined;
 };
 
 /** The facts that a plan needs besides the nodes. */
@@ -48,16 +41,6 @@ type Ids = { readonly ids: readonly string[] };
 
 /** The number of invocations that are read with one request. */
 const BATCH = 200;
-
-/** Reads the current rows of the only partition. */
-export function localGraph(tables: Tables): CallGraph {
-  const sends = new Sends(tables);
-  return {
-    node: (id) => nodeOf(tables, id),
-    hasSent: (sender, id) => sends.has(sender, id),
-    whyCalledOff: (id) => whyCalledOff(tables, id),
-  };
-}
 
 function nodeOf({ invocations }: Tables, id: string): CallNode | undefined {
   const row = invocations.get(id);
@@ -79,7 +62,7 @@ function nodeOf({ invocations }: Tables, id: string): CallNode | undefined {
   };
 }
 
-export const CALL_NODES: Part<Ids, ReadonlyMap<string, CallNode | undefined>> = {
+export const CALL_NODES: Procedure<Ids, ReadonlyMap<string, CallNode | undefined>> = {
   name: "admin.call-nodes",
   async run(engine, { ids }) {
     const nodes = new Map<string, CallNode | undefined>();
@@ -91,7 +74,7 @@ export const CALL_NODES: Part<Ids, ReadonlyMap<string, CallNode | undefined>> = 
   },
 };
 
-export const SENT: Part<Ids, ReadonlyMap<string, ReadonlySet<string>>> = {
+export const SENT: Procedure<Ids, ReadonlyMap<string, ReadonlySet<string>>> = {
   name: "admin.sent",
   async run(engine, { ids }) {
     const sends = new Sends(engine.tables);
@@ -107,7 +90,7 @@ export const SENT: Part<Ids, ReadonlyMap<string, ReadonlySet<string>>> = {
 type CalledOff = { readonly reason: string | undefined; readonly remote: readonly string[] };
 
 /** Searches from `from`, which is the invocation `id` or one of its callees, up to the border of the partition. */
-export const CALLED_OFF: Part<{ readonly id: string; readonly from: string }, CalledOff> = {
+export const CALLED_OFF: Procedure<{ readonly id: string; readonly from: string }, CalledOff> = {
   name: "admin.called-off",
   async run(engine, { id, from }) {
     const { tables } = engine;
@@ -153,8 +136,8 @@ export async function loadGraph(
   }
   return {
     node: (id) => nodes.get(id),
-    hasSent: (sender, id) => known(sent.get(sender)?.has(id) === true),
-    whyCalledOff: (id) => known(reasons.get(id)),
+    hasSent: (sender, id) => sent.get(sender)?.has(id) === true,
+    whyCalledOff: (id) => reasons.get(id),
   };
 }
 
@@ -171,9 +154,4 @@ async function inBatches(
     await read(batch);
     batch = [];
   }
-}
-
-function* known<Value>(value: Value): Work<Value> {
-  yield 0;
-  return value;
 }

@@ -3,11 +3,19 @@
 import { HoldfastError } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import type { ReadFilter } from "../invocations/invocation-search.ts";
-import { askAll, askOwner, byOwner, PATIENT, PING, RESPONSIVE } from "../partitions/gather.ts";
+import { askAll, askOwner, byOwner, PATIENT, PING, RESPONSIVE } from "../../engine/partition-calls.ts";
 import { compareTexts } from "../partitions/merge-runs.ts";
 import type { Job } from "./bulk-job.ts";
-import { BULK_MATCHES, BULK_STEPS, ENDINGS, isInterruption, type StepResult } from "./bulk-steps.ts";
+import {
+  BULK_MATCHES,
+  BULK_STEPS,
+  ENDINGS,
+  isInterruption,
+  type StepResult,
+  type Slice,
+  type SliceOptions,
+  runSteps,
+} from "./bulk-steps.ts";
 
 const PREVIEWS = 200;
 const RETRY_MS = 500;
@@ -15,18 +23,24 @@ const RETRY_MS = 500;
 export class PartitionedJob {
   readonly #engine: EngineAccess;
   readonly #job: Job;
+  readonly #steps: typeof BULK_STEPS;
   #previews: ReadonlyMap<string, StepResult> = new Map();
   /** The matches that have not been previewed yet, oldest first. */
   #ahead: Iterator<string, undefined> = [].values();
 
-  constructor(engine: EngineAccess, job: Job) {
+  constructor(engine: EngineAccess, job: Job, checkMoves: SliceOptions["checkMoves"]) {
     this.#engine = engine;
     this.#job = job;
+    const options = { verdicts: new Map(), checkMoves, isStopped: () => job.progress.stopped !== undefined };
+    this.#steps = { ...BULK_STEPS, run: (_, slice) => runSteps(engine, slice, options) };
   }
 
   /** Returns the matches with their statuses, oldest first. Beyond the limit, only the newest are kept. */
-  async find(filter: ReadFilter): Promise<ReadonlyMap<string, string>> {
-    const { limit } = this.#job.order;
+  async find(): Promise<ReadonlyMap<string, string>> {
+    const { order, orderedAt } = this.#job;
+    const { limit } = order;
+    const createdBefore = Math.min(orderedAt + 1, order.filter.createdBefore ?? Number.POSITIVE_INFINITY);
+    const filter = { ...order.filter, createdBefore };
     const all = await this.retrying(() => askAll(this.#engine, BULK_MATCHES, { filter, limit }));
     const newest = all
       .flat()
@@ -40,14 +54,14 @@ export class PartitionedJob {
 
   /** Previews the matches in batches, so they must be requested in order. */
   async preview(id: string): Promise<StepResult> {
+    const request = { ...this.#job.order.request, dryRun: this.#job.order.dryRun };
+    // A batch includes matches that the plan leaves out, and previewing a restart costs more than a request.
+    if (request.action === "restart") return (await this.#ask([id], { request })).get(id) ?? {};
     if (!this.#previews.has(id)) {
       const ids = [id];
       for (let next = this.#ahead.next(); next.done !== true; next = this.#ahead.next())
         if (next.value !== id && ids.push(next.value) === PREVIEWS) break;
-      const { request, dryRun } = this.#job.order;
-      const asked = byOwner(this.#engine, ids).map((own) =>
-        this.#ask(own, { request: { ...request, dryRun } }),
-      );
+      const asked = byOwner(this.#engine, ids).map((own) => this.#ask(own, { request }));
       this.#previews = new Map((await Promise.all(asked)).flatMap((results) => [...results]));
     }
     return this.#previews.get(id) ?? {};
@@ -73,18 +87,26 @@ export class PartitionedJob {
     };
     if (request.action !== "restart") await Promise.all(byOwner(this.#engine, ids).map(run));
     // Restarts follow the order of the plan, because a restarted caller attaches to the newest run of a workflow.
-    else for (const id of ids) if (errors.length === 0 && progress.stopped === undefined) await run([id]);
+    else
+      for (const batch of this.#restartBatches(ids))
+        if (errors.length === 0 && progress.stopped === undefined) await run(batch);
     return { results, errors };
   }
 
-  #ask(
-    ids: readonly string[],
-    steps: Omit<Parameters<typeof BULK_STEPS.run>[1], "ids">,
-  ): Promise<ReadonlyMap<string, StepResult>> {
+  /** Groups consecutive IDs of this partition. Other partitions get one at a time, because they do not notice a stop. */
+  #restartBatches(ids: readonly string[]): string[][] {
+    const batches: string[][] = [[]];
+    for (const id of ids)
+      if (this.#engine.tables.partitions.remoteOwnerOf(id) === undefined) batches.at(-1)?.push(id);
+      else batches.push([id], []);
+    return batches.filter((batch) => batch.length > 0);
+  }
+
+  #ask(ids: readonly string[], steps: Omit<Slice, "ids">): Promise<ReadonlyMap<string, StepResult>> {
     const [first = ""] = ids;
     return this.retrying(async () => {
       await askOwner(this.#engine, first, PING, undefined, RESPONSIVE);
-      return askOwner(this.#engine, first, BULK_STEPS, { ...steps, ids }, PATIENT);
+      return askOwner(this.#engine, first, this.#steps, { ...steps, ids }, PATIENT);
     });
   }
 

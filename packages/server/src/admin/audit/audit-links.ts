@@ -13,8 +13,8 @@ import {
 import type { AuditEntry } from "@holdfast/protocol";
 
 import { AUDIT_ROWS, placeOfTime } from "../../engine/audit-entry.ts";
-import type { EngineAccess } from "../../engine/engine-access.ts";
-import { askAll, askOwner, type Part } from "../partitions/gather.ts";
+import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
+import { askAll, askOwner } from "../../engine/partition-calls.ts";
 
 /** Growth depends on the format of these keys. */
 const LINKS = "audit-links/";
@@ -30,14 +30,14 @@ const ROWS_PER_TURN = 200;
  */
 const KEPT_MS = 7 * 86_400_000;
 
-export function auditLink(entry: AuditEntry, invocationId: string): DocumentChange {
-  return { key: `${LINKS}${invocationId}/${entry.id}`, text: "" };
+export function auditLink(entry: AuditEntry, invocationId: string, text = ""): DocumentChange {
+  return { key: `${LINKS}${invocationId}/${entry.id}`, text };
 }
 
 /** The entries that are linked to an invocation, the callers that may have stopped it, and the entries linked to those. */
 export type Links = Readonly<Record<"own" | "callers" | "ofCallers", readonly string[]>>;
 
-export const LINKS_OF: Part<string, Links> = {
+export const LINKS_OF: Procedure<string, Links> = {
   name: "admin.audit-links",
   run({ tables }, text) {
     const [first, other] = tables.invocations.scan(text, text + END, 2);
@@ -69,13 +69,16 @@ export function linkedTo(links: Links): (entry: AuditEntry) => boolean {
     own.has(id) || (/^(?:cancel|kill)/.test(action) && (ofCallers.has(id) || callers.has(invocationId)));
 }
 
-/** Returns true if the action of the entry has changed the invocation. */
-export function hasLink({ documents }: Tables, entry: AuditEntry, invocationId: string): boolean {
-  return documents.get(documentKey(auditLink(entry, invocationId).key)) !== undefined;
+/** Returns the text of the link, or undefined unless the action of the entry has changed the invocation. */
+export function readLink({ documents }: Tables, entry: AuditEntry, invocationId: string): string | undefined {
+  return documents.get(documentKey(auditLink(entry, invocationId).key))?.text;
 }
 
-/** Removes links to deleted entries, and old links of deleted invocations. */
-export async function sweepLinks(engine: EngineAccess): Promise<void> {
+/** Removes links to deleted entries, and old links of deleted invocations. A running bulk action still needs its links. */
+export async function sweepLinks(
+  engine: EngineAccess,
+  isRunning?: (entryId: string) => boolean,
+): Promise<void> {
   const { documents, invocations, partitions } = engine.tables;
   const old = placeOfTime(Math.max(0, engine.now() - KEPT_MS));
   for (let from = LINK_ROWS; ;) {
@@ -85,12 +88,13 @@ export async function sweepLinks(engine: EngineAccess): Promise<void> {
       await engine.pause();
       const link = key.slice(LINK_ROWS.length);
       const [invocationId = "", entryId = ""] = link.split("/");
+      from = `${key}\u0000`;
+      if (isRunning?.(entryId) === true) continue;
       // The ids of newer entries sort first.
       const isOfUse = entryId < old || invocations.get(invocationId) !== undefined;
       // Only the coordinator has the entries of bulk actions.
       if (!isOfUse || (partitions.isCoordinator && documents.get(AUDIT_ROWS + entryId) === undefined))
         removals.push({ key: LINKS + link, text: undefined });
-      from = `${key}\u0000`;
     }
     if (removals.length > 0) await engine.propose({ kind: "keep-documents" }, removals);
     if (page.length < ROWS_PER_TURN) return;

@@ -9,10 +9,9 @@ import { shortText, type AuditEntry, type Page } from "@holdfast/protocol";
 
 import { iso } from "../../base/shown-time.ts";
 import { AUDIT_ROWS, auditEntryIn, auditId, auditRemoval, placeOfTime } from "../../engine/audit-entry.ts";
-import type { EngineAccess } from "../../engine/engine-access.ts";
-import type { Procedure } from "../../engine/partition-calls.ts";
+import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
+import { askAll } from "../../engine/partition-calls.ts";
 import type { Operator } from "../operators.ts";
-import { gather, PATIENT, PING, RESPONSIVE } from "../partitions/gather.ts";
 import { mergePages } from "../partitions/merge-runs.ts";
 import { linkedTo, linksOf, sweepLinks, type Links } from "./audit-links.ts";
 
@@ -45,8 +44,6 @@ type AuditQuery = {
   readonly cursor?: string | undefined;
 };
 
-export const AUDIT_ENTRIES: Procedure<AuditQuery, Page<AuditEntry>> = { name: "admin.audit" };
-
 /** Limits the length of text fields. A list of limit rule patterns, for example, can be long. */
 const TEXT_LENGTH_MAX = 500;
 const ROWS_PER_TURN = 200;
@@ -57,6 +54,10 @@ export class AuditLog {
   readonly #engine: EngineAccess;
   readonly #limits: AuditLimits;
   #made = 0;
+  readonly listProcedure: Procedure<AuditQuery, Page<AuditEntry>> = {
+    name: "admin.audit",
+    run: (_, query) => this.#listOwn(query),
+  };
 
   constructor(engine: EngineAccess, limits: AuditLimits) {
     this.#engine = engine;
@@ -96,14 +97,11 @@ export class AuditLog {
 
   /** Lists the entries of all partitions, newest first. `cursor` is the last id of the previous page. */
   async list(filter: ReadAuditFilter, page: Pick<AuditQuery, "limit" | "cursor">): Promise<Page<AuditEntry>> {
-    const { partitions } = this.#engine;
     const query = { ...page, filter, links: await linksOf(this.#engine, filter.contains ?? "") };
-    if (partitions === undefined) return this.listOwn(query);
-    await gather(partitions, PING, undefined, RESPONSIVE);
-    return mergePages(await gather(partitions, AUDIT_ENTRIES, query, PATIENT), page.limit, ({ id }) => id);
+    return mergePages(await askAll(this.#engine, this.listProcedure, query), page.limit, ({ id }) => id);
   }
 
-  async listOwn({ filter, links, limit, cursor }: AuditQuery): Promise<Page<AuditEntry>> {
+  async #listOwn({ filter, links, limit, cursor }: AuditQuery): Promise<Page<AuditEntry>> {
     const oldest = Math.max(1, this.#engine.now() - this.#limits.keptMs, filter.after ?? 0);
     const end = placeOfTime(oldest - 1);
     let from =
@@ -130,7 +128,7 @@ export class AuditLog {
   }
 
   /** Removes expired entries, and the oldest entries beyond the limit. Retention also applies to unreadable entries. */
-  async sweep(): Promise<void> {
+  async sweep(isRunning?: (entryId: string) => boolean): Promise<void> {
     const { keptMs, entriesMax } = this.#limits;
     const tooOld = placeOfTime(Math.max(0, this.#engine.now() - keptMs));
     let from = "";
@@ -145,7 +143,7 @@ export class AuditLog {
           removed.map(({ id }) => auditRemoval(id)),
         );
       const last = page.at(-1);
-      if (last === undefined || page.length < ROWS_PER_TURN) return sweepLinks(this.#engine);
+      if (last === undefined || page.length < ROWS_PER_TURN) return sweepLinks(this.#engine, isRunning);
       from = behind(last.id);
       await this.#engine.pause();
     }

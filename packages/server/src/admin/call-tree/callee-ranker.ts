@@ -2,8 +2,8 @@
 
 import type { InvocationConditions, SearchQuery } from "@holdfast/storage";
 
-import type { EngineAccess } from "../../engine/engine-access.ts";
-import { askAll, type Part } from "../partitions/gather.ts";
+import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
+import { askAll } from "../../engine/partition-calls.ts";
 import type { Callee } from "./callees.ts";
 import type { TreeRows } from "./tree-rows.ts";
 
@@ -18,7 +18,7 @@ const SEARCHES: readonly InvocationConditions[] = [
   { status: ["running", "suspended", "queued", "ready", "scheduled"] },
 ];
 
-export const CALLEE_SEARCH: Part<SearchQuery, readonly string[]> = {
+export const CALLEE_SEARCH: Procedure<SearchQuery, readonly string[]> = {
   name: "admin.callee-search",
   run: async ({ store }, query) => (await store.searchInvocations(query)).map(({ id }) => id),
 };

@@ -3,9 +3,9 @@
 import type { JournalEntry } from "@holdfast/engine";
 import { cancelReasonOf, MessageType } from "@holdfast/protocol";
 
-import type { EngineAccess } from "../../engine/engine-access.ts";
+import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
+import { askOwner } from "../../engine/partition-calls.ts";
 import { decodeEntry } from "../invocations/journal-view.ts";
-import { askOwner, type Part } from "../partitions/gather.ts";
 
 /** The limits for one request. A journal is read in chunks, so the last chunk can exceed them. */
 const ENTRIES_MAX = 20_000;
@@ -39,7 +39,7 @@ export type Callees = {
 export type Budget = { entriesLeft: number; bytesLeft: number };
 type CalleeRequest = { readonly id: string; readonly openMax: number; readonly budget: Budget };
 
-export const CALLEES: Part<CalleeRequest, { readonly callees: Callees; readonly budget: Budget }> = {
+export const CALLEES: Procedure<CalleeRequest, { readonly callees: Callees; readonly budget: Budget }> = {
   name: "admin.callees",
   run: async (engine, { id, openMax, budget }) => ({
     callees: await new JournalReader(engine, budget).read(id, openMax),

@@ -12,8 +12,9 @@ import {
 
 import { listed } from "../../base/shown-length.ts";
 import { iso } from "../../base/shown-time.ts";
-import type { EngineAccess } from "../../engine/engine-access.ts";
+import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
 import { targetText } from "../../engine/invocation-names.ts";
+import { askOwners } from "../../engine/partition-calls.ts";
 import { reasonFor, type WaitContext } from "../../engine/waiting-for.ts";
 import {
   param,
@@ -26,7 +27,6 @@ import {
 import { endedBy } from "../invocations/ended-by.ts";
 import { requireInvocationId } from "../invocations/invocation-lookup.ts";
 import { at, restartedAs, waitContextOf } from "../invocations/invocation-view.ts";
-import { askOwners, type Part } from "../partitions/gather.ts";
 import { failureOf, TreeRows } from "./tree-rows.ts";
 import { TreeSelection, type Branch } from "./tree-selection.ts";
 
@@ -114,7 +114,7 @@ async function nodesOf(engine: EngineAccess, all: readonly Placed[]): Promise<re
 
 type NodeFields = Omit<CallTreeNode, "depth">;
 
-export const TREE_NODES: Part<{ readonly ids: readonly string[] }, ReadonlyMap<string, NodeFields>> = {
+export const TREE_NODES: Procedure<{ readonly ids: readonly string[] }, ReadonlyMap<string, NodeFields>> = {
   name: "admin.tree-nodes",
   async run(engine, { ids }) {
     const { invocations } = engine.tables;

@@ -2,8 +2,8 @@
 
 import { failureSeen, type Invocation } from "@holdfast/engine";
 
-import type { EngineAccess } from "../../engine/engine-access.ts";
-import { askOwners, type Part } from "../partitions/gather.ts";
+import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
+import { askOwners } from "../../engine/partition-calls.ts";
 import { PRIORITY } from "./callees.ts";
 
 export type TreeRow = Pick<Invocation, "id" | "createdAt" | "modifiedAt" | "journalLength"> & {
@@ -13,7 +13,7 @@ export type TreeRow = Pick<Invocation, "id" | "createdAt" | "modifiedAt" | "jour
   readonly priority: number;
 };
 
-export const TREE_ROWS: Part<
+export const TREE_ROWS: Procedure<
   { readonly ids: readonly string[] },
   ReadonlyMap<string, TreeRow | undefined>
 > = {

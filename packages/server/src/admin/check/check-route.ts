@@ -18,6 +18,7 @@ import { mergeReports } from "./merge-reports.ts";
 
 export const CHECK: Job<{ readonly code: Code; readonly options: CheckOptions }, CheckReport> = {
   job: "check",
+  run: (engine, { code, options }, isStopped) => checkInvocations(engine, code, { ...options, isStopped }),
 };
 
 export async function checkCode(exchange: AdminExchange): Promise<AdminAnswer> {
@@ -45,8 +46,6 @@ export async function checkCode(exchange: AdminExchange): Promise<AdminAnswer> {
     mayBeReplaced: given.url !== undefined,
   };
   const isStopped = (): boolean => res.destroyed;
-  if (engine.partitions === undefined)
-    return { body: await checkInvocations(engine, code, { ...options, isStopped }) };
   return { body: mergeReports(await runEverywhere(engine, CHECK, { code, options }, isStopped)) };
 }
 

@@ -17,7 +17,8 @@ import {
 } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { partitionNumbers, streamFrom, type Job } from "../../engine/partition-jobs.ts";
+import { partitionNumbers } from "../../engine/partition-calls.ts";
+import { streamFrom, type Job } from "../../engine/partition-jobs.ts";
 import { boolean, invalid, list, readFields, record, text } from "../../http/json-request.ts";
 import { noteReading } from "../audit/noted-reading.ts";
 import { deploymentUse } from "../deployments/deployment-use.ts";
@@ -36,6 +37,7 @@ const ANY_SIZE: number = 2 ** 31 - 1;
 
 export const JOURNALS: Job<{ readonly filter: ReadFilter; readonly options: JournalsOptions }, string> = {
   job: "journals",
+  run: (engine, { filter, options }) => piecesOf(engine, filter, options),
 };
 
 export async function sendJournals(exchange: AdminExchange): Promise<undefined> {
@@ -76,14 +78,11 @@ async function* bodyOf(
   filter: ReadFilter,
   options: JournalsOptions,
 ): AsyncGenerator<string, void, void> {
-  if (engine.partitions === undefined) yield* piecesOf(engine, filter, options);
-  else
-    for (const each of partitionNumbers(engine))
-      yield* streamFrom(engine, each, JOURNALS, { filter, options });
+  for (const each of partitionNumbers(engine)) yield* streamFrom(engine, each, JOURNALS, { filter, options });
   yield `${JOURNALS_END}\n`;
 }
 
-export async function* piecesOf(
+async function* piecesOf(
   engine: EngineAccess,
   filter: ReadFilter,
   options: JournalsOptions,

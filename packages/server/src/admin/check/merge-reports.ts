@@ -2,7 +2,7 @@
 
 import { checkGroupName, type CheckGroup, type CheckReport } from "@holdfast/protocol";
 
-import { sumOf } from "../partitions/gather.ts";
+import { sumOf } from "../partitions/merge-runs.ts";
 
 /** The maximum length of each list in a report. */
 const LISTED_MAX = 1_000;

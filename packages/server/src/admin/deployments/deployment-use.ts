@@ -5,7 +5,7 @@ import { counted, HoldfastError } from "@holdfast/protocol";
 import type { InvocationCount } from "@holdfast/storage";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { tryEverywhere, type Job } from "../../engine/partition-jobs.ts";
+import { type Job, tryJob } from "../../engine/partition-jobs.ts";
 import type { ReleaseSource } from "../../history/releases.ts";
 import type { AdminSettings } from "../admin-settings.ts";
 import { returningNameProblem } from "../triggers/returning-names.ts";
@@ -48,14 +48,14 @@ export class DeploymentUse implements ReleaseSource {
   readonly #engine: EngineAccess;
   readonly #others: readonly PartitionUse[];
 
-  constructor(engine: EngineAccess, all: ReadonlyArray<PartitionUse | undefined> = []) {
-    const own = engine.tables.partitions.placement?.partition;
-    const others = all.filter((_, partition) => partition !== own).filter((use) => use !== undefined);
+  /** `responses` has an element for each other partition. */
+  constructor(engine: EngineAccess, responses: ReadonlyArray<PartitionUse | undefined>) {
+    const others = responses.filter((use) => use !== undefined);
     this.tables = engine.tables;
     this.store = {
       countInvocations: () => [...engine.store.countInvocations(), ...others.flatMap(({ groups }) => groups)],
     };
-    this.unavailable = all.flatMap((use, partition) => (use === undefined ? [partition] : []));
+    this.unavailable = engine.tables.partitions.others.filter((_, index) => responses[index] === undefined);
     this.#engine = engine;
     this.#others = others;
   }
@@ -87,8 +87,8 @@ export class DeploymentUse implements ReleaseSource {
 }
 
 export async function deploymentUse(engine: EngineAccess, withReleases = false): Promise<DeploymentUse> {
-  if (engine.partitions === undefined) return new DeploymentUse(engine);
-  return new DeploymentUse(engine, await tryEverywhere(engine, USE, () => withReleases));
+  const responses = engine.tables.partitions.others.map((each) => tryJob(engine, each, USE, withReleases));
+  return new DeploymentUse(engine, await Promise.all(responses));
 }
 
 /** Returns the use that a removal must respect. Without force, it throws unless all partitions respond. */

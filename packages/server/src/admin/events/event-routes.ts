@@ -21,8 +21,9 @@ import {
 import { iso } from "../../base/shown-time.ts";
 import { auditDocument } from "../../engine/audit-entry.ts";
 import { confirmMessages } from "../../engine/confirm-events.ts";
-import type { EngineAccess } from "../../engine/engine-access.ts";
+import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
 import { forgetExpiredEvents } from "../../engine/expired-events.ts";
+import { askAll } from "../../engine/partition-calls.ts";
 import { boolean, instant, invalid, readFields, required, text } from "../../http/json-request.ts";
 import {
   jsonOf,
@@ -33,7 +34,6 @@ import {
   type AdminExchange,
 } from "../exchange.ts";
 import { changeAction } from "../operator-actions.ts";
-import { askAll, type Part } from "../partitions/gather.ts";
 import { shownTo } from "../payloads.ts";
 import { previewOf } from "../value-preview.ts";
 import { findBatchedEvents, findEvents, matches, type EventQuery, type FoundEvent } from "./find-events.ts";
@@ -135,7 +135,7 @@ export async function deleteEvents(exchange: AdminExchange): Promise<AdminAnswer
 }
 
 /** Removes the markers of a partition's expired events, because they contain the keys. */
-export const FORGET_EVENTS: Part<EventQuery, void> = {
+export const FORGET_EVENTS: Procedure<EventQuery, void> = {
   name: "admin.forget-events",
   run: (engine, query) =>
     forgetExpiredEvents(

@@ -6,9 +6,9 @@
 import type { Invocation } from "@holdfast/engine";
 import type { BlockedBy, Blocker, InvocationReason, InvocationSummary, WaitInfo } from "@holdfast/protocol";
 
-import type { EngineAccess } from "../../engine/engine-access.ts";
+import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
+import { askOwner } from "../../engine/partition-calls.ts";
 import { waitingFor } from "../../engine/waiting-for.ts";
-import { askOwner, type Part } from "../partitions/gather.ts";
 import { summaryOf, waitContextOf } from "./invocation-view.ts";
 
 /** The maximum number of invocations examined for one response. Some invocations wait for ten thousand others. */
@@ -74,7 +74,7 @@ type Link = {
 };
 
 /** Returns undefined if the invocation has completed. */
-export const BLOCKER: Part<string, Link | undefined> = {
+export const BLOCKER: Procedure<string, Link | undefined> = {
   name: "admin.blocker",
   async run(engine, id) {
     await engine.pause();

@@ -13,11 +13,12 @@ import {
 import type { InvocationPlace } from "@holdfast/storage";
 
 import { LISTED_LENGTH_MAX } from "../../base/shown-length.ts";
+import type { Procedure } from "../../engine/engine-access.ts";
+import { askAll } from "../../engine/partition-calls.ts";
 import { waitingFor, type WaitContext } from "../../engine/waiting-for.ts";
 import { pathNotFound } from "../../http/request-path.ts";
 import { completeAwakeable, requireAwakeable } from "../../ingress/awakeables.ts";
 import { param, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
-import { askAll, type Part } from "../partitions/gather.ts";
 import type { Run } from "../partitions/merge-runs.ts";
 import { findRun, pageOf, type PageRequest } from "./invocation-search.ts";
 import { summaryOf } from "./invocation-view.ts";
@@ -39,7 +40,7 @@ export async function listDecisions(exchange: AdminExchange): Promise<AdminAnswe
   return { body: pageOf(await askAll(engine, DECISIONS, request), request) };
 }
 
-export const DECISIONS: Part<PageRequest, Run<InvocationPlace, OpenDecision>> = {
+export const DECISIONS: Procedure<PageRequest, Run<InvocationPlace, OpenDecision>> = {
   name: "admin.decisions",
   run: (engine, request) =>
     findRun(engine, request, (context, row) => {

@@ -17,9 +17,10 @@ import {
 } from "@holdfast/storage";
 
 import { iso } from "../../base/shown-time.ts";
+import type { Procedure } from "../../engine/engine-access.ts";
+import { askAll } from "../../engine/partition-calls.ts";
 import { instant, invalid } from "../../http/json-request.ts";
 import { readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
-import { askAll, type Part } from "../partitions/gather.ts";
 import { bringUpToDate } from "./invocation-counts.ts";
 import { readQueryTags } from "./invocation-search.ts";
 
@@ -36,7 +37,7 @@ type OwnFailures = {
   readonly counts: readonly InvocationCount[];
 };
 
-export const FAILURES: Part<FailureQuery, OwnFailures> = {
+export const FAILURES: Procedure<FailureQuery, OwnFailures> = {
   name: "admin.failures",
   run: async (engine, query) => ({
     isUpToDate: await bringUpToDate(engine),

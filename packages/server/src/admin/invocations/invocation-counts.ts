@@ -21,10 +21,10 @@ import {
 } from "@holdfast/storage";
 
 import { iso } from "../../base/shown-time.ts";
-import type { EngineAccess } from "../../engine/engine-access.ts";
+import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
+import { askAll } from "../../engine/partition-calls.ts";
 import { oneOf } from "../../http/json-request.ts";
 import { readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
-import { askAll, type Part } from "../partitions/gather.ts";
 import { tagName } from "../tag-name.ts";
 import { resolveFilter } from "./invocation-lookup.ts";
 import {
@@ -82,7 +82,10 @@ export async function getInvocationCounts(exchange: AdminExchange): Promise<Admi
   return { body };
 }
 
-export const GROUPS: Part<{ readonly filter: ReadFilter; readonly by: CountedBy }, Array<[string, Group]>> = {
+export const GROUPS: Procedure<
+  { readonly filter: ReadFilter; readonly by: CountedBy },
+  Array<[string, Group]>
+> = {
   name: "admin.groups",
   async run(engine, { filter, by }) {
     const groups = new Map<string, Group>();
@@ -109,7 +112,7 @@ function addTo(
   group.services.set(service, (group.services.get(service) ?? 0) + count);
 }
 
-export const TAG_COUNTS: Part<{ readonly filter: ReadFilter; readonly name: string }, TagCounts> = {
+export const TAG_COUNTS: Procedure<{ readonly filter: ReadFilter; readonly name: string }, TagCounts> = {
   name: "admin.tag-counts",
   run: (engine, { filter, name }) => countByTag(engine, filter, name, { valuesMax: MERGED_VALUES_MAX }),
 };

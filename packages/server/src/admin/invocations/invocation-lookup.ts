@@ -3,10 +3,10 @@
 import type { Invocation } from "@holdfast/engine";
 import { HoldfastError, parseInvocationId } from "@holdfast/protocol";
 
-import type { EngineAccess } from "../../engine/engine-access.ts";
+import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
 import { targetText } from "../../engine/invocation-names.ts";
+import { askAll, askOwner, gather } from "../../engine/partition-calls.ts";
 import { wholeDeploymentId } from "../deployments/deployment-lookup.ts";
-import { askAll, askOwner, gather, type Part } from "../partitions/gather.ts";
 import type { ReadFilter } from "./invocation-search.ts";
 
 const ID_LENGTH = 38;
@@ -29,17 +29,16 @@ export function requireInvocation(engine: EngineAccess, given: string): Readonly
 
 type Candidate = { readonly id: string; readonly target: string; readonly status: string };
 
-export const CANDIDATES: Part<string, readonly Candidate[]> = { name: "admin.candidates", run: candidatesOf };
-
-/** Returns the deployments that a partition's invocations refer to, including removed ones. */
-export const USED_DEPLOYMENTS: Part<undefined, readonly string[]> = {
-  name: "admin.used",
-  run: usedDeployments,
+export const CANDIDATES: Procedure<string, readonly Candidate[]> = {
+  name: "admin.candidates",
+  run: candidatesOf,
 };
 
-function usedDeployments({ store }: EngineAccess): readonly string[] {
-  return store.countInvocations().map((group) => group.deployment);
-}
+/** Returns the deployments that a partition's invocations refer to, including removed ones. */
+export const USED_DEPLOYMENTS: Procedure<undefined, readonly string[]> = {
+  name: "admin.used",
+  run: ({ store }) => store.countInvocations().map((group) => group.deployment),
+};
 
 /**
  * Scans in id order, which is indexed. Finding the newest would require reading every row with this prefix, and the ids of
@@ -63,12 +62,12 @@ function onlyCandidate(prefix: string, candidates: readonly Candidate[]): string
 
 /** Expands an id prefix by searching all partitions. Any other text, and a prefix without a match, is left unchanged. */
 export async function resolveInvocationId(engine: EngineAccess, given: string): Promise<string> {
-  if (engine.partitions === undefined || given.length >= ID_LENGTH || !PREFIX.test(given)) return given;
-  const found = (await gather<string, readonly Candidate[]>(engine.partitions, CANDIDATES, given)).flat();
+  if (given.length >= ID_LENGTH || !PREFIX.test(given)) return given;
+  const found = (await gather(engine, CANDIDATES, given)).flat();
   return found.length === 0 ? given : onlyCandidate(given, found);
 }
 
-export const WHOLE_ID: Part<string, string> = {
+export const WHOLE_ID: Procedure<string, string> = {
   name: "admin.whole-id",
   run: (engine, given) => requireInvocation(engine, given).id,
 };
@@ -80,21 +79,7 @@ export async function requireInvocationId(engine: EngineAccess, given: string): 
 }
 
 /** Expands id prefixes to full ids. A prefix without a match is left unchanged, and matches nothing. */
-export function withWholeIds(engine: EngineAccess, filter: ReadFilter): ReadFilter {
-  const { ids, caller, deployment } = filter;
-  return {
-    ...filter,
-    ...(ids === undefined ? {} : { ids: ids.map((id) => wholeInvocationId(engine, id)) }),
-    ...(caller === undefined ? {} : { caller: wholeInvocationId(engine, caller) }),
-    ...(deployment === undefined
-      ? {}
-      : { deployment: wholeDeploymentId(engine.tables, deployment, usedDeployments(engine)) }),
-  };
-}
-
-/** Like `withWholeIds`, but searches all partitions. */
 export async function resolveFilter(engine: EngineAccess, filter: ReadFilter): Promise<ReadFilter> {
-  if (engine.partitions === undefined) return withWholeIds(engine, filter);
   const { caller, deployment } = filter;
   const ids: string[] = [];
   for (const id of filter.ids ?? []) ids.push(await resolveInvocationId(engine, id));
@@ -105,14 +90,4 @@ export async function resolveFilter(engine: EngineAccess, filter: ReadFilter): P
     ...(caller === undefined ? {} : { caller: await resolveInvocationId(engine, caller) }),
     ...(deployment === undefined ? {} : { deployment: wholeDeploymentId(engine.tables, deployment, used) }),
   };
-}
-
-function wholeInvocationId(engine: EngineAccess, given: string): string {
-  if (given.length >= ID_LENGTH || !PREFIX.test(given)) return given;
-  try {
-    return requireInvocation(engine, given).id;
-  } catch (error) {
-    if (error instanceof HoldfastError && error.code === "invocation-not-found") return given;
-    throw error;
-  }
 }

@@ -15,10 +15,11 @@ import {
 } from "@holdfast/protocol";
 import type { InvocationOrder, InvocationPlace } from "@holdfast/storage";
 
+import type { Procedure } from "../../engine/engine-access.ts";
+import { askAll } from "../../engine/partition-calls.ts";
 import { invalid, oneOf } from "../../http/json-request.ts";
 import { sendBytes } from "../../http/response.ts";
 import { param, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
-import { askAll, type Part } from "../partitions/gather.ts";
 import { mergeByText, type Run } from "../partitions/merge-runs.ts";
 import { detailTo, shownTo } from "../payloads.ts";
 import { blockedBy } from "./blocking-chain.ts";
@@ -60,7 +61,7 @@ export async function listInvocations(exchange: AdminExchange): Promise<AdminAns
   return { body: pageOf(await askAll(engine, INVOCATIONS, request), request) };
 }
 
-export const INVOCATIONS: Part<
+export const INVOCATIONS: Procedure<
   PageRequest & { readonly operator: Identity },
   Run<InvocationPlace, InvocationSummary>
 > = {

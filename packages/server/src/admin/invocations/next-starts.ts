@@ -6,9 +6,8 @@
 import type { Invocation } from "@holdfast/engine";
 import type { InvocationSummary } from "@holdfast/protocol";
 
-import type { EngineAccess } from "../../engine/engine-access.ts";
+import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
 import { invalid } from "../../http/json-request.ts";
-import type { Part } from "../partitions/gather.ts";
 import type { Run } from "../partitions/merge-runs.ts";
 import { matchingRow, withReasons, type PageRequest } from "./invocation-search.ts";
 import { summaryOf, waitContextOf } from "./invocation-view.ts";
@@ -24,7 +23,7 @@ const ROWS_SEEN_MAX = 5_000;
 const CURSOR = /^\d{16}-/;
 const END = "~";
 
-export const NEXT_STARTS: Part<Omit<PageRequest, "order">, Run<string, InvocationSummary>> = {
+export const NEXT_STARTS: Procedure<Omit<PageRequest, "order">, Run<string, InvocationSummary>> = {
   name: "admin.next-starts",
   run: findNextStarts,
 };

@@ -5,8 +5,8 @@
 import { remoteOwnerOfStream, splitStreamKey } from "@holdfast/engine";
 import { HoldfastError, type StepOutput } from "@holdfast/protocol";
 
-import type { EngineAccess } from "../../engine/engine-access.ts";
-import type { Procedure } from "../../engine/partition-calls.ts";
+import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
+import { callPartition } from "../../engine/partition-calls.ts";
 import { StreamFeed, streamPosition } from "../../engine/stream-feed.ts";
 import { param, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
 import { previewOf } from "../value-preview.ts";
@@ -20,7 +20,7 @@ const ENCRYPTED = Buffer.from('["$encrypted",');
 
 type Writer = { readonly id: string; readonly key: string };
 
-export const STEP_OUTPUT: Procedure<Writer, readonly StepOutput[]> = { name: "step-output" };
+export const STEP_OUTPUT: Procedure<Writer, readonly StepOutput[]> = { name: "step-output", run: outputIn };
 
 export async function getStepOutput(exchange: AdminExchange): Promise<AdminAnswer> {
   const { engine } = exchange;
@@ -29,15 +29,14 @@ export async function getStepOutput(exchange: AdminExchange): Promise<AdminAnswe
   const items: StepOutput[] = [];
   for (const { key, steps = [] } of extras?.streams ?? []) {
     const owner = remoteOwnerOfStream(engine.tables, key);
-    if (owner === undefined) items.push(...(await outputIn(engine, { id, key })));
-    else if (steps.length > 0)
-      items.push(...((await engine.partitions?.call(owner, STEP_OUTPUT, { id, key })) ?? []));
+    if (owner === undefined || steps.length > 0)
+      items.push(...(await callPartition(engine, owner, STEP_OUTPUT, { id, key })));
   }
   return { body: { items } };
 }
 
 /** Returns the output in a stream of this partition. The writer can belong to any partition. */
-export async function outputIn(engine: EngineAccess, { id, key }: Writer): Promise<readonly StepOutput[]> {
+async function outputIn(engine: EngineAccess, { id, key }: Writer): Promise<readonly StepOutput[]> {
   const row = engine.tables.sequences.streams.get(key);
   if (row === undefined) return [];
   const { writers, pages, next, createdAt } = row;

@@ -1,6 +1,6 @@
 /** Collects the rows that a SQL query needs from the other partitions. See `query/export-plan.ts`. */
 
-import type { PartitionCalls, Procedure } from "../../engine/partition-calls.ts";
+import type { PartitionCalls, Procedure } from "../../engine/engine-access.ts";
 import type { QueryTask } from "../../query/query-task.ts";
 
 export type RowsRequest = Pick<QueryTask, "sql" | "parameters" | "hidesPayloads"> & { readonly now: number };

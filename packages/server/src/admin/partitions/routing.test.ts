@@ -6,12 +6,12 @@ import { HoldfastError } from "@holdfast/protocol";
 import { object } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
+import { PING } from "../../engine/partition-calls.ts";
 import { servePartitions } from "../../server/testing/partitions.ts";
 import { adminRoutes } from "../admin.ts";
 import { BLOCKER } from "../invocations/blocking-chain.ts";
 import { restateRoutes } from "../restate/routes.ts";
 import { partitionedAdmin } from "../testing/partitioned-admin.ts";
-import { PING } from "./gather.ts";
 import { routingOf } from "./route-table.ts";
 
 const box = object("box", {

@@ -5,9 +5,9 @@ import { setTimeout as wait } from "node:timers/promises";
 import { placeOf, type ObjectName } from "@holdfast/engine";
 import { HoldfastError, parseAwakeableId } from "@holdfast/protocol";
 
+import { PING, callPartition } from "../../engine/partition-calls.ts";
 import { param, type AdminExchange } from "../exchange.ts";
 import { resolveInvocationId } from "../invocations/invocation-lookup.ts";
-import { PING } from "./gather.ts";
 import { routingOf } from "./route-table.ts";
 
 /** The interval between checks that the owner of a pending request still responds, in ms. */
@@ -30,11 +30,9 @@ export async function forwardTo(
   owner: number,
   { engine, settings, req, res, body }: AdminExchange,
 ): Promise<void> {
-  const { partitions } = engine;
   const forward = settings.forwarders?.[owner];
-  if (partitions === undefined || forward === undefined)
-    throw new HoldfastError("partition-unavailable", { partition: owner });
-  const ping = (): Promise<undefined> => partitions.call<undefined, undefined>(owner, PING, undefined);
+  if (forward === undefined) throw new HoldfastError("partition-unavailable", { partition: owner });
+  const ping = (): Promise<undefined> => callPartition(engine, owner, PING, undefined);
   const isPending = (): boolean => !res.headersSent && !res.destroyed;
   // Check first, because a frozen owner would apply the change when it resumes, long after the request has failed.
   await ping();

@@ -2,10 +2,11 @@
 
 import type { DataUsage, HealthInfo, PartitionInfo } from "@holdfast/protocol";
 
-import type { PartitionCalls, Procedure } from "../../engine/partition-calls.ts";
+import type { PartitionCalls, Procedure } from "../../engine/engine-access.ts";
+import { RESPONSIVE } from "../../engine/partition-calls.ts";
 import { sample, type Sample } from "../../metrics/sample.ts";
 import type { Problem } from "../problems.ts";
-import { RESPONSIVE, sumOf } from "./gather.ts";
+import { sumOf } from "./merge-runs.ts";
 
 /** The health report of one partition, and the IDs of the deployments that it cannot reach. */
 export type OwnHealth = { readonly info: HealthInfo; readonly unreachable: readonly string[] };

@@ -6,8 +6,7 @@ import { refuseUnconfirmed, type Invocation, type Work } from "@holdfast/engine"
 import { HoldfastError, type RestartChoices } from "@holdfast/protocol";
 
 import { CopiedTables } from "../../engine/copied-tables.ts";
-import type { EngineAccess } from "../../engine/engine-access.ts";
-import type { Procedure } from "../../engine/partition-calls.ts";
+import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
 import { DEPTH_MAX } from "./fates.ts";
 import { withPauses } from "./pausing.ts";

@@ -4,14 +4,13 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import type { EngineAccess } from "../../engine/engine-access.ts";
-import type { Procedure } from "../../engine/partition-calls.ts";
+import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
+import { byOwner, PATIENT, PING, RESPONSIVE, askOwner } from "../../engine/partition-calls.ts";
 import { invalid, list, required, text } from "../../http/json-request.ts";
 import { pathNotFound } from "../../http/request-path.ts";
 import { graphFor, planBulk } from "../actions/bulk-plan.ts";
 import { param } from "../exchange.ts";
 import type { Operator } from "../operators.ts";
-import { byOwner, PATIENT, PING, RESPONSIVE } from "../partitions/gather.ts";
 import type { RestateAnswer, RestateExchange, RestateRoute } from "./exchange.ts";
 import {
   actionOf,
@@ -99,7 +98,10 @@ type ChangeRequest = {
 };
 
 /** Runs `changeTogether` in the partition of the invocations. */
-export const CHANGE: Procedure<ChangeRequest, ReadonlyMap<string, Changed>> = { name: "admin.change" };
+export const CHANGE: Procedure<ChangeRequest, ReadonlyMap<string, Changed>> = {
+  name: "admin.change",
+  run: changeTogether,
+};
 
 async function changeAll(
   { engine, operator }: RestateExchange,
@@ -119,14 +121,9 @@ async function changeAll(
   const graph = await graphFor(new Set(ids), rules, true);
   const createdAt = (id: string): number => graph.node(id)?.createdAt ?? 0;
   const changeAtOwner = async (own: readonly string[]): Promise<void> => {
-    const owner = engine.tables.partitions.remoteOwnerOf(own[0] ?? "");
-    const request = { ids: own, change, options, operator };
-    const { partitions } = engine;
-    const isLocal = owner === undefined || partitions === undefined;
-    if (!isLocal) await partitions.call<undefined, undefined>(owner, PING, undefined, RESPONSIVE);
-    const changed = await (isLocal
-      ? changeTogether(engine, request)
-      : partitions.call(owner, CHANGE, request, PATIENT));
+    const [first = ""] = own;
+    await askOwner(engine, first, PING, undefined, RESPONSIVE);
+    const changed = await askOwner(engine, first, CHANGE, { ids: own, change, options, operator }, PATIENT);
     for (const [id, result] of changed) results.set(id, result);
   };
   let looked = 0;
@@ -157,7 +154,7 @@ async function changeAll(
 }
 
 /** Proposes the changes in order and in one tick, so that stopping a key's holder does not start the next invocation. */
-export async function changeTogether(
+async function changeTogether(
   engine: EngineAccess,
   { ids, change, options }: ChangeRequest,
 ): Promise<ReadonlyMap<string, Changed>> {

@@ -3,8 +3,9 @@
 import { SEARCH_LENGTH_MAX, type Identity, type SearchResults } from "@holdfast/protocol";
 import type { FoundLabels } from "@holdfast/storage";
 
+import type { Procedure } from "../../engine/engine-access.ts";
+import { askAll } from "../../engine/partition-calls.ts";
 import { readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
-import { askAll, type Part } from "../partitions/gather.ts";
 import { matchDeployments, matchSchedules, matchServices } from "./definitions.ts";
 import { matchInvocations } from "./invocations.ts";
 import { keyQueriesOf, matchKeys } from "./keys.ts";
@@ -21,7 +22,7 @@ type OwnMatches = {
   readonly labels: readonly FoundLabels[];
 };
 
-export const MATCHES: Part<{ readonly text: string; readonly operator: Identity }, OwnMatches> = {
+export const MATCHES: Procedure<{ readonly text: string; readonly operator: Identity }, OwnMatches> = {
   name: "admin.search",
   async run(engine, { text, operator }) {
     const keyQueries = keyQueriesOf(engine.tables, text);

@@ -1,13 +1,17 @@
-/** Finds the invocations that failed permanently on the releases being rolled back, and that need a restart. */
+/**
+ * Finds the invocations that failed permanently on the releases being rolled back, and that need a restart. A failure's callers
+ * and their callees can be in any partition, so each round continues the searches that stopped at the border of a partition.
+ */
 
 import { type Invocation, isAbortedRestart, restartOf, type Tables, type Work } from "@holdfast/engine";
 import { shortText, TagTally, withoutValues, type RollBack } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
+import { runEverywhere, runJob, type Job } from "../../engine/partition-jobs.ts";
 import { checkedInvocation } from "../check/check.ts";
 import { eachMatch } from "../invocations/invocation-search.ts";
 import { outdatedRestartOf } from "../restart/aborted-restart.ts";
-import { failureOf } from "../restart/history.ts";
+import { failureOf, newestOf } from "../restart/history.ts";
 import { Sends, whyCalledOff } from "../restart/left-out.ts";
 import { withPauses } from "../restart/pausing.ts";
 import type { Leg } from "./roll-back-legs.ts";
@@ -19,27 +23,9 @@ const MESSAGE_LENGTH_MAX = 200;
 const ERRORS_COUNTED = 1_000;
 const ERRORS_REPORTED = 5;
 
-export type FailurePeriod = { readonly service: string; readonly deployment: string; readonly since: number };
+type FailurePeriod = { readonly service: string; readonly deployment: string; readonly since: number };
 
-export async function failedSinceRelease(
-  engine: EngineAccess,
-  legs: readonly Leg[],
-): Promise<RollBack["failed"]> {
-  const { tables } = engine;
-  const sends = new Sends(tables);
-  const checked = new Set<string>();
-  const tally = new FailedTally();
-  for await (const row of failedRows(engine, legs.flatMap(periodsOf))) {
-    const top = await withPauses(engine, () => toRunAgain(tables, row, sends));
-    if (top === undefined || checked.has(top.id)) continue;
-    checked.add(top.id);
-    if ((await withPauses(engine, () => whyCalledOff(tables, top.id))) !== undefined) continue;
-    tally.add(top.id, { ...checkedInvocation(row).tags, ...checkedInvocation(top).tags }, messageOf(row));
-  }
-  return tally.result();
-}
-
-export async function* failedRows(
+async function* failedRows(
   engine: EngineAccess,
   periods: readonly FailurePeriod[],
 ): AsyncGenerator<Readonly<Invocation>, void, void> {
@@ -54,11 +40,11 @@ export async function* failedRows(
   }
 }
 
-export function messageOf(row: Readonly<Invocation>): string {
+function messageOf(row: Readonly<Invocation>): string {
   return shortText(failureOf(row)?.message ?? "", MESSAGE_LENGTH_MAX);
 }
 
-export class FailedTally {
+class FailedTally {
   readonly #ids: string[] = [];
   readonly #tags = new TagTally();
   readonly #errors = new Map<string, { readonly message: string; count: number }>();
@@ -86,7 +72,7 @@ export class FailedTally {
 }
 
 /** Returns, for each source deployment, the time since which it has run code that is newer than the target. */
-export function periodsOf({ history, target, sources }: Leg): FailurePeriod[] {
+function periodsOf({ history, target, sources }: Leg): FailurePeriod[] {
   const { service, releases, changes } = history;
   return sources.map(({ stored: { deployment } }) => {
     const later = releases.find(
@@ -103,11 +89,11 @@ export function periodsOf({ history, target, sources }: Leg): FailurePeriod[] {
  * retained, or has already been restarted. If the next caller is in another partition, it calls `onRemote` and returns
  * the outermost caller so far.
  */
-export function* toRunAgain(
+function* toRunAgain(
   tables: Tables,
   failed: Readonly<Invocation>,
   sends: Sends,
-  onRemote?: (caller: { readonly id: string; readonly callee: string }) => void,
+  onRemote: (caller: { readonly id: string; readonly callee: string }) => void,
 ): Work<Readonly<Invocation> | undefined> {
   for (let row: Readonly<Invocation> | undefined = failed; row !== undefined;) {
     const isRestarted = restartOf(row) !== undefined && outdatedRestartOf(row) === undefined;
@@ -116,10 +102,124 @@ export function* toRunAgain(
     while (first?.source.kind === "restart") first = tables.invocations.get(first.source.id);
     if (first?.source.kind !== "invocation" || (yield* sends.has(first.source.id, first.id))) return row;
     if (tables.partitions.remoteOwnerOf(first.source.id) !== undefined) {
-      onRemote?.({ id: first.source.id, callee: first.id });
+      onRemote({ id: first.source.id, callee: first.id });
       return row;
     }
     row = tables.invocations.get(first.source.id);
   }
   return undefined;
+}
+
+/** The maximum number of searches in one request to a partition. */
+const BATCH_MAX = 500;
+
+type Tags = Readonly<Record<string, string>>;
+/** The search for a failure's outermost caller, which is `id` so far. `caller` is set if the search continues elsewhere. */
+type Ascent = {
+  readonly message: string;
+  readonly tags: Tags;
+  readonly id: string;
+  readonly ownTags?: Tags | undefined;
+  readonly caller?: { readonly id: string; readonly callee: string } | undefined;
+};
+/** The search for a cancelled invocation below `top`, which continues at `id`. */
+type Descent = { readonly top: string; readonly id: string; readonly isCalledOff?: true };
+
+async function ascend(engine: EngineAccess, from: Ascent, id: string, sends: Sends): Promise<Ascent[]> {
+  const { tables } = engine;
+  let caller: Ascent["caller"];
+  const row = tables.invocations.get(id);
+  const top =
+    row && (await withPauses(engine, () => toRunAgain(tables, row, sends, (next) => (caller = next))));
+  return top === undefined ? [] : [{ ...from, id: top.id, ownTags: checkedInvocation(top).tags, caller }];
+}
+
+export const RELEASE_FAILURES: Job<readonly FailurePeriod[], readonly Ascent[]> = {
+  job: "release-failures",
+  async run(engine, periods) {
+    const [sends, found] = [new Sends(engine.tables), [] as Ascent[]];
+    for await (const row of failedRows(engine, periods)) {
+      const { id, tags = {} } = checkedInvocation(row);
+      found.push(...(await ascend(engine, { id, tags, message: messageOf(row) }, id, sends)));
+    }
+    return found;
+  },
+};
+
+export const FAILURE_CALLERS: Job<readonly Ascent[], readonly Ascent[]> = {
+  job: "failure-callers",
+  async run(engine, searches) {
+    const [sends, found] = [new Sends(engine.tables), [] as Ascent[]];
+    for (const { caller: { id = "", callee = "" } = {}, ...search } of searches) {
+      await engine.pause();
+      const isSent = await withPauses(engine, () => sends.has(id, callee));
+      found.push(...(isSent ? [search] : await ascend(engine, search, id, sends)));
+    }
+    return found;
+  },
+};
+
+export const FAILURE_CALLEES: Job<readonly Descent[], readonly Descent[]> = {
+  job: "failure-callees",
+  async run(engine, searches) {
+    const { tables } = engine;
+    const next: Descent[] = [];
+    for (const { top, id } of searches) {
+      await engine.pause();
+      const row = tables.invocations.get(id);
+      if (row === undefined) continue;
+      const [start, remote] = [newestOf(tables, row).id, [] as string[]];
+      const why = await withPauses(engine, () => whyCalledOff(tables, top, start, remote));
+      for (const callee of remote) next.push({ top, id: callee });
+      if (why !== undefined) next.push({ top, id, isCalledOff: true });
+    }
+    return next;
+  },
+};
+
+export async function failedSinceRelease(
+  engine: EngineAccess,
+  legs: readonly Leg[],
+): Promise<RollBack["failed"]> {
+  const periods = legs.flatMap(periodsOf);
+  const tops = new Map<string, Ascent>();
+  for (let searches = (await runEverywhere(engine, RELEASE_FAILURES, periods)).flat(); searches.length > 0;) {
+    const open: Ascent[] = [];
+    for (const search of searches) {
+      await engine.pause();
+      if (search.caller !== undefined) open.push(search);
+      else if (!tops.has(search.id)) tops.set(search.id, search);
+    }
+    searches = await runAtOwners(engine, FAILURE_CALLERS, open, ({ caller }) => caller?.id ?? "");
+  }
+  const seen = new Set<string>();
+  for (let searches = Array.from(tops.keys(), (id): Descent => ({ top: id, id })); searches.length > 0;) {
+    const found = await runAtOwners(engine, FAILURE_CALLEES, searches, ({ id }) => id);
+    for (const { top, isCalledOff } of found) if (isCalledOff === true) tops.delete(top);
+    searches = found.filter(({ top, id }) => tops.has(top) && !seen.has(top + id) && seen.add(top + id));
+  }
+  const tally = new FailedTally();
+  for (const { id, tags, ownTags, message } of tops.values()) {
+    await engine.pause();
+    tally.add(id, { ...tags, ...ownTags }, message);
+  }
+  return tally.result();
+}
+
+async function runAtOwners<Search>(
+  engine: EngineAccess,
+  job: Job<readonly Search[], readonly Search[]>,
+  searches: readonly Search[],
+  idOf: (search: Search) => string,
+): Promise<Search[]> {
+  const { partitions } = engine.tables;
+  const found: Array<readonly Search[]> = [];
+  for (let at = 0; at < searches.length; at += BATCH_MAX) {
+    const byOwner = Map.groupBy(
+      searches.slice(at, at + BATCH_MAX),
+      (search) => partitions.remoteOwnerOf(idOf(search)) ?? partitions.placement?.partition ?? 0,
+    );
+    found.push(...(await Promise.all(Array.from(byOwner, ([to, own]) => runJob(engine, to, job, own)))));
+  }
+  return found.flat();
 }

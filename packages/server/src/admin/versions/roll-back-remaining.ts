@@ -3,9 +3,10 @@
 import { counted, OPEN_STATUSES, type EndpointManifest, type ServiceManifest } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
+import { askAll } from "../../engine/partition-calls.ts";
 import { GROUPS } from "../invocations/invocation-counts.ts";
 import type { ReadFilter } from "../invocations/invocation-search.ts";
-import { askAll, sumOf } from "../partitions/gather.ts";
+import { sumOf } from "../partitions/merge-runs.ts";
 import { storedTriggers } from "../triggers/inventory.ts";
 import type { Leg } from "./roll-back-legs.ts";
 

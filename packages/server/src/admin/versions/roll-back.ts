@@ -17,11 +17,10 @@ import { requireReleases, switchRefusal } from "../deployments/releases.ts";
 import { jsonOf, param, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
 import { countInvocations } from "../invocations/invocation-counts.ts";
 import { description, pausesIn } from "../limit-rules.ts";
-import { sumOf } from "../partitions/gather.ts";
+import { sumOf } from "../partitions/merge-runs.ts";
 import { compareTriggers } from "../triggers/compare.ts";
 import { renamedRuleWarnings, triggerRenames } from "../triggers/renamed-rules.ts";
-import { failedEverywhere } from "./failed-everywhere.ts";
-import { failedSinceRelease, periodsOf } from "./failed-since-release.ts";
+import { failedSinceRelease } from "./failed-since-release.ts";
 import { leftBy, legsOf, replacedAt, undoOf, type Leg } from "./roll-back-legs.ts";
 import type { Wanted } from "./roll-back-order.ts";
 import { remainingWork } from "./roll-back-remaining.ts";
@@ -79,9 +78,7 @@ async function finish(
       ...(await remainingWork(engine, legs, code.manifest)),
       ...renamedRuleWarnings(engine.tables, triggerRenames(planned.triggers ?? [])),
     ],
-    failed: await (engine.partitions === undefined
-      ? failedSinceRelease(engine, legs)
-      : failedEverywhere(engine, legs.flatMap(periodsOf))),
+    failed: await failedSinceRelease(engine, legs),
     pauses: services.flatMap((service) => pausesIn(engine.tables, `${HANDLER_RULE}${service}/`).pauses ?? []),
   };
   return { body };
@@ -224,7 +221,7 @@ type Counted = {
   readonly createdAfter: number | undefined;
 };
 
-export const NOT_BEGUN: Job<readonly Counted[], NotBegun> = { job: "not-begun" };
+export const NOT_BEGUN: Job<readonly Counted[], NotBegun> = { job: "not-begun", run: ownNotBegun };
 
 /**
  * Counts the calls that have not started. Omits calls to handlers that the target does not have, because a separate warning
@@ -241,12 +238,11 @@ async function notBegun(
     const createdAfter = current === leg.target ? undefined : replacedAt(leg) - 1;
     return { service, handlers: handlers.map(({ name }) => name), createdAfter };
   });
-  if (engine.partitions === undefined) return await ownNotBegun(engine, services);
   const parts = await runEverywhere(engine, NOT_BEGUN, services);
   return { notBegun: sumOf(parts, (part) => part.notBegun), delayed: sumOf(parts, (part) => part.delayed) };
 }
 
-export async function ownNotBegun(engine: EngineAccess, services: readonly Counted[]): Promise<NotBegun> {
+async function ownNotBegun(engine: EngineAccess, services: readonly Counted[]): Promise<NotBegun> {
   const sums = { notBegun: 0, delayed: 0 };
   for (const { service, handlers, createdAfter } of services) {
     const add = (field: keyof typeof sums, filter: Parameters<typeof countInvocations>[1]) =>

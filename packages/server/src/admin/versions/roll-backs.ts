@@ -29,14 +29,14 @@ import {
 import { auditDocument } from "../../engine/audit-entry.ts";
 import { documentsUnder, documentText } from "../../engine/documents.ts";
 import type { Code, EngineAccess } from "../../engine/engine-access.ts";
-import { runEverywhere, serveJob, type Job } from "../../engine/partition-jobs.ts";
+import { runEverywhere, type Job } from "../../engine/partition-jobs.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
 import type { BulkDeps } from "../actions/bulk-actions.ts";
 import { checkedInvocation, checkInvocations, type CheckOptions } from "../check/check.ts";
 import { mergeGroups, mergeTags } from "../check/merge-reports.ts";
 import { changeAction } from "../operator-actions.ts";
 import type { Operator } from "../operators.ts";
-import { sumOf } from "../partitions/gather.ts";
+import { sumOf } from "../partitions/merge-runs.ts";
 import { moveInvocations } from "./move-invocations.ts";
 import {
   orderDocument,
@@ -46,8 +46,6 @@ import {
   type Wanted,
 } from "./roll-back-order.ts";
 import { isPausedByHand } from "./unserved.ts";
-
-export type RollBackDeps = Pick<BulkDeps, "engine" | "audit" | "onDefect" | "onAction">;
 
 const ORDERS = "roll-back/";
 const ORDERS_MAX = 1_000;
@@ -124,13 +122,17 @@ export class Tally {
 
 type Round = { readonly judged: Judged; readonly left: readonly string[] | undefined };
 
-const ROUND: Job<{ readonly order: Order; readonly ids: readonly string[] | undefined }, Round> = {
+export const ROUND: Job<{ readonly order: Order; readonly ids: readonly string[] | undefined }, Round> = {
   job: "roll-back",
+  run: (engine, { order, ids }, isStopped) => runRound(engine, order, ids, isStopped),
 };
 export const JUDGE_BACK: Job<
   { readonly code: Code; readonly wanted: Pick<Wanted, "sources" | "unchecked"> },
   Judged
-> = { job: "judge-back" };
+> = {
+  job: "judge-back",
+  run: (engine, { code, wanted }, isStopped) => judgeOwn(engine, code, wanted, isStopped),
+};
 
 function mergeJudged(parts: readonly Judged[]): Judged {
   const sum = (field: Exclude<keyof Judged["going"], "tags">): number =>
@@ -155,11 +157,10 @@ export async function judgeBack(
   wanted: Pick<Wanted, "sources" | "unchecked">,
   isStopped: () => boolean,
 ): Promise<Judged> {
-  if (engine.partitions === undefined) return await judgeOwn(engine, code, wanted, isStopped);
   return mergeJudged(await runEverywhere(engine, JUDGE_BACK, { code, wanted }, isStopped));
 }
 
-export async function judgeOwn(
+async function judgeOwn(
   engine: EngineAccess,
   code: Code,
   { sources, unchecked }: Pick<Wanted, "sources" | "unchecked">,
@@ -197,16 +198,13 @@ function described(tables: Tables, service: string, deployment: string): string 
 }
 
 export class RollBacks implements RollBackRunner {
-  readonly #deps: RollBackDeps;
+  readonly #deps: BulkDeps;
   readonly #closing: AbortSignal | undefined;
 
   /** Resumes the orders that an earlier process did not finish. */
-  constructor(deps: RollBackDeps, closing: AbortSignal | undefined) {
+  constructor(deps: BulkDeps, closing: AbortSignal | undefined) {
     this.#deps = deps;
     this.#closing = closing;
-    serveJob(deps.engine, closing, ROUND, ({ order, ids }, isStopped) =>
-      this.#ownRound(order, ids, isStopped),
-    );
     for (const { key, text } of documentsUnder(deps.engine.tables, ORDERS, ORDERS_MAX)) {
       const order = orderDocument.tryRead(key, text);
       if (order instanceof HoldfastError) deps.onDefect(order);
@@ -239,8 +237,7 @@ export class RollBacks implements RollBackRunner {
       .propose(registration ?? { kind: "keep-documents" }, documents)
       .catch((error: unknown) => {
         // The order is stored even if another partition has not applied the registration yet.
-        if (engine.partitions !== undefined && documentText(tables, ORDERS + entry.id) !== undefined)
-          void this.#finish(order, undefined);
+        if (documentText(tables, ORDERS + entry.id) !== undefined) void this.#finish(order, undefined);
         throw error;
       });
     if (!outcome.ok) throw refusalOf(outcome, { url: engine.tables.deployments.get(to)?.url ?? "" });
@@ -295,40 +292,37 @@ export class RollBacks implements RollBackRunner {
   }
 
   async #round(order: Order, ids: readonly string[] | undefined): Promise<Round> {
-    const { engine } = this.#deps;
-    const isClosing = (): boolean => this.#isClosing();
-    if (engine.partitions === undefined) return await this.#ownRound(order, ids, isClosing);
-    const parts = await runEverywhere(engine, ROUND, { order, ids }, isClosing);
+    const parts = await runEverywhere(this.#deps.engine, ROUND, { order, ids }, () => this.#isClosing());
     return {
       judged: mergeJudged(parts.map(({ judged }) => judged)),
       left: parts.some(({ left }) => left === undefined) ? undefined : parts.flatMap(({ left = [] }) => left),
     };
   }
+}
 
-  async #ownRound(
-    order: Order,
-    ids: readonly string[] | undefined,
-    isAborted: () => boolean,
-  ): Promise<Round> {
-    const { engine } = this.#deps;
-    const { to, sources, unchecked } = order;
-    const tally = new Tally(engine, to, unchecked, ids);
-    const busy: Array<readonly string[]> = [];
-    for (const { service, from } of sources) {
-      const isStopped = (): boolean => isAborted() || !isInForce(engine.tables, order, service);
-      if (isStopped()) continue;
-      const moves = await moveInvocations(engine, to, {
-        filter: { service, deployment: from, ...(ids && { ids }) },
-        onVerdict: tally.onVerdict,
-        takes: tally.takes,
-        resumes: (row) => !isPausedByHand(row),
-        isStopped,
-      });
-      busy.push(moves.busy);
-    }
-    return {
-      judged: tally.result(),
-      left: isAborted() ? undefined : [...busy.flat(), ...tally.unanswered],
-    };
+async function runRound(
+  engine: EngineAccess,
+  order: Order,
+  ids: readonly string[] | undefined,
+  isAborted: () => boolean,
+): Promise<Round> {
+  const { to, sources, unchecked } = order;
+  const tally = new Tally(engine, to, unchecked, ids);
+  const busy: Array<readonly string[]> = [];
+  for (const { service, from } of sources) {
+    const isStopped = (): boolean => isAborted() || !isInForce(engine.tables, order, service);
+    if (isStopped()) continue;
+    const moves = await moveInvocations(engine, to, {
+      filter: { service, deployment: from, ...(ids && { ids }) },
+      onVerdict: tally.onVerdict,
+      takes: tally.takes,
+      resumes: (row) => !isPausedByHand(row),
+      isStopped,
+    });
+    busy.push(moves.busy);
   }
+  return {
+    judged: tally.result(),
+    left: isAborted() ? undefined : [...busy.flat(), ...tally.unanswered],
+  };
 }

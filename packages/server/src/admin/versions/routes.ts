@@ -11,9 +11,11 @@ import { seesPayloads } from "../payloads.ts";
 import { sinceNames } from "./since-names.ts";
 import { findUnserved, placesWithoutCode } from "./unserved.ts";
 
-export const UNSERVED: Job<undefined, CheckReport> = { job: "unserved" };
+export function unservedJob(settings: AdminSettings): Job<undefined, CheckReport> {
+  return { job: "unserved", run: (engine) => ownUnserved(engine, settings) };
+}
 
-export async function ownUnserved(engine: EngineAccess, settings: AdminSettings): Promise<CheckReport> {
+async function ownUnserved(engine: EngineAccess, settings: AdminSettings): Promise<CheckReport> {
   return await (settings.versions?.unserved() ??
     findUnserved(engine, {
       places: await placesWithoutCode(engine),
@@ -26,10 +28,7 @@ export async function ownUnserved(engine: EngineAccess, settings: AdminSettings)
 export async function getUnserved(exchange: AdminExchange): Promise<AdminAnswer> {
   const { engine, settings, operator } = exchange;
   readQuery(exchange);
-  const report =
-    engine.partitions === undefined
-      ? await ownUnserved(engine, settings)
-      : mergeReports(await runEverywhere(engine, UNSERVED, undefined));
+  const report = mergeReports(await runEverywhere(engine, unservedJob(settings), undefined));
   if (seesPayloads(operator)) return { body: report };
   const groups = report.groups.map((group) => {
     // The detail may contain payload values from an invocation.

@@ -7,10 +7,10 @@ import type { DeploymentRow } from "@holdfast/engine";
 import type { SinceName } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { runEverywhere, type Job } from "../../engine/partition-jobs.ts";
+import { runEverywhere, type Job, type IsStopped } from "../../engine/partition-jobs.ts";
 import { checkInvocations, matchesJournal, type CheckOptions } from "../check/check.ts";
 import { allDeployments } from "../deployments/deployment-lookup.ts";
-import { sumOf } from "../partitions/gather.ts";
+import { sumOf } from "../partitions/merge-runs.ts";
 
 const EXAMPLES_MAX = 10;
 
@@ -24,16 +24,16 @@ type Unsure = { readonly handler: string; readonly asked: readonly string[] };
 
 type SinceUses = { readonly uses: ReadonlyMap<string, Use>; readonly unsure: readonly Unsure[] };
 
-export const SINCE_USES: Job<undefined, SinceUses> = { job: "since-uses" };
+export const SINCE_USES: Job<undefined, SinceUses> = {
+  job: "since-uses",
+  run: (engine, _, isStopped) => ownSinceUses(engine, isStopped),
+};
 
 export async function sinceNames(
   engine: EngineAccess,
   options: Pick<CheckOptions, "isStopped"> = {},
 ): Promise<readonly SinceName[]> {
-  const parts =
-    engine.partitions === undefined
-      ? [await ownSinceUses(engine, options)]
-      : await runEverywhere(engine, SINCE_USES, undefined, options.isStopped);
+  const parts = await runEverywhere(engine, SINCE_USES, undefined, options.isStopped);
   const unsure = parts.flatMap((part) => part.unsure);
   return Array.from(new Set(parts.flatMap(({ uses }) => [...uses.keys()])), (name) => {
     const uses = parts.flatMap((part) => part.uses.get(name) ?? []);
@@ -49,10 +49,7 @@ export async function sinceNames(
   }).toSorted((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-export async function ownSinceUses(
-  engine: EngineAccess,
-  { isStopped }: Pick<CheckOptions, "isStopped">,
-): Promise<SinceUses> {
+async function ownSinceUses(engine: EngineAccess, isStopped: IsStopped): Promise<SinceUses> {
   const { tables } = engine;
   const uses = new Map<string, Use>();
   const useOf = (name: string, handler: string): Use => {
@@ -72,7 +69,7 @@ export async function ownSinceUses(
       await checkInvocations(engine, code, {
         filter: { service },
         isReplayOnly: true,
-        ...(isStopped === undefined ? {} : { isStopped }),
+        isStopped,
         onVerdict: ({ id, verdict }) => {
           const row = tables.invocations.get(id);
           if (row === undefined || row.status === "completed") return;
