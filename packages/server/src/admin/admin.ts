@@ -3,7 +3,7 @@
  * server.
  */
 
-import { HoldfastError, stringifyExactJson } from "@holdfast/protocol";
+import { HoldfastError, stringifyExactJson, type Role } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { checkAccess, refuseSimplePost, type AccessRules } from "../http/access.ts";
@@ -36,7 +36,17 @@ import {
 import { listReleases } from "./deployments/releases.ts";
 import { getService, listServices } from "./deployments/services.ts";
 import { deleteEvents, listEvents, redeliverEvents } from "./events/event-routes.ts";
-import { withInspection, type AdminExchange, type AdminRoute, type AdminScope } from "./exchange.ts";
+import {
+  withInspection,
+  type AdminExchange,
+  type AdminRoute,
+  type AdminScope,
+  requireRole,
+  roleFor,
+  type Routing,
+  type RouteOptions,
+  type RouteDeclaration,
+} from "./exchange.ts";
 import { getHistory } from "./history-route.ts";
 import { acknowledgeIncident, getIncident, getIncidents, unacknowledgeIncident } from "./incidents-route.ts";
 import { listDecisions, settleAwakeable } from "./invocations/decisions.ts";
@@ -58,12 +68,17 @@ import { completePromise, getPromise, listPromises } from "./promises.ts";
 import { answerQuery } from "./query-route.ts";
 import { resumeRestarts } from "./restart/sliced-restart.ts";
 import { registerInEitherForm, updateInEitherForm } from "./restate/either-form.ts";
-import { asAdminRoute, API_VERSIONS, versionedPath } from "./restate/exchange.ts";
+import {
+  asAdminRoute,
+  API_VERSIONS,
+  versionedPath,
+  type ApiVersion,
+  type RestateRoute,
+} from "./restate/exchange.ts";
 import { patchesInvocation } from "./restate/invocations.ts";
 import { putRulesInEitherForm } from "./restate/limit-rules.ts";
 import { RestateRefusal, sendRefusal } from "./restate/refusal.ts";
 import { restateRoutes } from "./restate/routes.ts";
-import { requireRole, roleFor } from "./route-roles.ts";
 import { scheduleRoutes } from "./schedules/schedule-routes.ts";
 import { search } from "./search/search-route.ts";
 import { getCounts } from "./server-counts.ts";
@@ -80,121 +95,152 @@ import * as webhookQueue from "./webhook-queue-routes.ts";
 /** Responses for paths with these prefixes may be streamed, which only Node's HTTP server supports. */
 export const STREAMED_PATHS: readonly string[] = ["/backup", "/changes", "/journals", "/services/"];
 
-export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
-  .on("GET", "/health", getHealth)
-  .on("GET", "/counts", getCounts)
-  .on("GET", "/search", search)
-  .on("GET", "/metrics", getMetrics)
-  .on("GET", "/incidents", getIncidents)
-  .on("GET", "/incidents/:id", getIncident)
-  .on("POST", "/incidents/:id/acknowledge", acknowledgeIncident)
-  .on("POST", "/incidents/:id/unacknowledge", unacknowledgeIncident)
-  .on("POST", "/alerts/test", testAlerts)
-  .on("GET", "/history", getHistory)
-  .on("GET", "/version", getVersion)
-  .on("GET", "/whoami", getIdentity)
-  .on("GET", "/cluster", getCluster)
-  .on("POST", "/cluster/hand-over", handOver)
-  .on("GET", "/limits", getLimits)
-  .on("GET", "/limits/rules", listLimitRules)
-  .on("PUT", "/limits/rules", putRulesInEitherForm)
-  .on("DELETE", "/limits/rules", deleteLimitRule)
-  .on("POST", "/limits/rules/pause", pauseLimitRule)
-  .on("POST", "/limits/rules/resume", resumeLimitRule)
-  .on("POST", "/query", answerQuery)
-  .on("POST", "/v2/query", answerQuery)
-  .on("POST", "/v3/query", answerQuery)
-  .on("POST", "/v4/query", answerQuery)
-  .on("POST", "/v5/query", answerQuery)
-  .on("GET", "/config", getConfig)
-  .on("GET", "/audit", listAudit)
-  .on("GET", "/backup", getBackup)
-  .on("GET", "/changes", getChanges)
-  .on("GET", "/deployments", listDeployments)
-  .on("POST", "/deployments", registerInEitherForm)
-  .on("GET", "/deployments/since", listSinceNames)
-  .on("GET", "/deployments/unserved", getUnserved)
-  .on("GET", "/deployments/:id", getDeployment)
-  .on("PATCH", "/deployments/:id", updateInEitherForm)
-  .on("DELETE", "/deployments/:id", removeDeployment)
-  .on("POST", "/check", checkCode)
-  .on("POST", "/check/triggers", checkTriggers)
-  .on("POST", "/journals", sendJournals)
-  .on("GET", "/services", listServices)
-  .on("GET", "/services/:service", getService)
-  .on("GET", "/services/:service/releases", listReleases)
-  .on("POST", "/deployments/:id/activate", activateDeployment)
-  .on("POST", "/services/:service/roll-back", rollBackService)
-  .on("POST", "/services/:service/handlers/:handler/send", sendToHandler)
-  .on("GET", "/schedules", scheduleRoutes.list)
-  .on("POST", "/schedules", scheduleRoutes.create)
-  .on("GET", "/schedules/:name", scheduleRoutes.get)
-  .on("PATCH", "/schedules/:name", scheduleRoutes.update)
-  .on("DELETE", "/schedules/:name", scheduleRoutes.delete)
-  .on("POST", "/schedules/:name/pause", scheduleRoutes.pause)
-  .on("POST", "/schedules/:name/resume", scheduleRoutes.resume)
-  .on("POST", "/schedules/:name/run", scheduleRoutes.run)
-  .on("POST", "/schedules/:name/backfill", scheduleRoutes.backfill)
-  .on("GET", "/events", listEvents)
-  .on("DELETE", "/events", deleteEvents)
-  .on("POST", "/events/redeliver", redeliverEvents)
-  .on("GET", "/subscriptions", kafka.listSubscriptions)
-  .on("POST", "/subscriptions", kafka.createSubscription)
-  .on("GET", "/subscriptions/:id", kafka.getSubscription)
-  .on("PATCH", "/subscriptions/:id", kafka.updateSubscription)
-  .on("DELETE", "/subscriptions/:id", kafka.deleteSubscription)
-  .on("GET", "/kafka-clusters", kafka.listKafkaClusters)
-  .on("POST", "/kafka-clusters", kafka.createKafkaCluster)
-  .on("GET", "/kafka-clusters/:name", kafka.getKafkaCluster)
-  .on("PATCH", "/kafka-clusters/:name", kafka.updateKafkaCluster)
-  .on("DELETE", "/kafka-clusters/:name", kafka.deleteKafkaCluster)
-  .on("GET", "/webhook-queue", webhookQueue.listQueuedDeliveries)
-  .on("DELETE", "/webhook-queue", webhookQueue.deleteQueuedDeliveries)
-  .on("POST", "/webhook-queue/retry", webhookQueue.retryQueuedDeliveries)
-  .on("GET", "/tags", listTags)
-  .on("PUT", "/tags", putTags)
-  .on("DELETE", "/tags", deleteTag)
-  .on("GET", "/objects", listObjects)
-  .on("GET", "/decisions", listDecisions)
-  .on("POST", "/awakeables/:id/:verb", settleAwakeable)
-  .on("GET", "/invocations", listInvocations)
-  .on("GET", "/invocations/count", getInvocationCounts)
-  .on("GET", "/invocations/failures", getFailures)
-  .on("GET", "/invocations/bulk", listBulk)
-  .on("POST", "/invocations/bulk", startBulk)
-  .on("GET", "/invocations/bulk/:id", getBulk)
-  .on("DELETE", "/invocations/bulk/:id", stopBulk)
-  .on("GET", "/invocations/:id", getInvocation)
-  .on("GET", "/invocations/:id/tree", getCallTree)
-  .on("GET", "/invocations/:id/step-output", getStepOutput)
-  .on("GET", "/invocations/:id/journal", getJournal)
-  .on("GET", "/invocations/:id/journal/:index", getPayload)
-  .on("PATCH", "/invocations/:id/purge-journal", asAdminRoute(patchesInvocation("purge-journal")))
-  .on("PATCH", "/invocations/:id/restart-as-new", asAdminRoute(patchesInvocation("restart-as-new")))
-  .on("POST PATCH", "/invocations/:id/:action", actOnInvocation)
-  .on("GET", "/services/:service/state", listState)
-  .on("GET", "/services/:service/state/:key", getState)
-  .on("PUT", "/services/:service/state/:key", putState)
-  .on("PATCH", "/services/:service/state/:key", patchState)
-  .on("DELETE", "/services/:service/state/:key", clearState)
-  .on("GET", "/lists", listLists)
-  .on("GET", "/services/:service/lists/:key", getListItems)
-  .on("DELETE", "/services/:service/lists/:key", deleteList)
-  .on("GET", "/streams", listStreams)
-  .on("POST", "/streams/bulk-delete", deleteStreams)
-  .on("GET", "/services/:service/queue/:key", getQueue)
-  .on("GET", "/services/:service/promises/:key", listPromises)
-  .on("GET", "/services/:service/promises/:key/:name", getPromise)
-  .on("POST", "/services/:service/promises/:key/:name/:verb", completePromise);
+type Row = readonly [methods: string, pattern: string, Role, Routing, AdminRoute, RouteOptions?];
 
-/** The routes that run their own body task, and therefore need no inspection. */
-const PAYLOAD_ROUTES = new Set<AdminRoute>([
-  sendToHandler,
-  settleAwakeable,
-  completePromise,
-  putState,
-  patchState,
-]);
+/** If two routes match, the first one wins. */
+const ROUTES: readonly Row[] = [
+  ["GET", "/health", "viewer", "merged", getHealth],
+  ["GET", "/counts", "viewer", "merged", getCounts],
+  ["GET", "/search", "viewer", "merged", search],
+  ["GET", "/metrics", "viewer", "merged", getMetrics],
+  ["GET", "/incidents", "viewer", "merged", getIncidents],
+  ["GET", "/incidents/:id", "viewer", "merged", getIncident],
+  ["POST", "/incidents/:id/acknowledge", "operator", "merged", acknowledgeIncident],
+  ["POST", "/incidents/:id/unacknowledge", "operator", "merged", unacknowledgeIncident],
+  ["POST", "/alerts/test", "operator", "coordinator", testAlerts],
+  ["GET", "/history", "viewer", "merged", getHistory],
+  ["GET", "/version", "viewer", "coordinator", getVersion],
+  ["GET", "/whoami", "viewer", "coordinator", getIdentity],
+  ["GET", "/cluster", "viewer", "merged", getCluster],
+  ["POST", "/cluster/hand-over", "operator", "merged", handOver],
+  ["GET", "/limits", "viewer", "coordinator", getLimits],
+  ["GET", "/limits/rules", "viewer", "coordinator", listLimitRules],
+  ["PUT", "/limits/rules", "operator", "coordinator", putRulesInEitherForm],
+  ["DELETE", "/limits/rules", "operator", "coordinator", deleteLimitRule],
+  ["POST", "/limits/rules/pause", "operator", "coordinator", pauseLimitRule],
+  ["POST", "/limits/rules/resume", "operator", "coordinator", resumeLimitRule],
+  ["POST", "/query", "viewer", "coordinator", answerQuery],
+  ["POST", "/v2/query", "viewer", "coordinator", answerQuery],
+  ["POST", "/v3/query", "viewer", "coordinator", answerQuery],
+  ["POST", "/v4/query", "viewer", "coordinator", answerQuery],
+  ["POST", "/v5/query", "viewer", "coordinator", answerQuery],
+  ["GET", "/config", "viewer", "coordinator", getConfig],
+  ["GET", "/audit", "viewer", "merged", listAudit],
+  // A backup contains every payload, and the key that signs requests to handlers.
+  ["GET", "/backup", "admin", "coordinator", getBackup],
+  ["GET", "/changes", "viewer", "merged", getChanges],
+  ["GET", "/deployments", "viewer", "merged", listDeployments],
+  ["POST", "/deployments", "operator", "merged", registerInEitherForm],
+  ["GET", "/deployments/since", "viewer", "merged", listSinceNames],
+  ["GET", "/deployments/unserved", "viewer", "merged", getUnserved],
+  ["GET", "/deployments/:id", "viewer", "merged", getDeployment],
+  ["PATCH", "/deployments/:id", "operator", "merged", updateInEitherForm],
+  // With `force`, in-flight invocations can lose their deployment.
+  ["DELETE", "/deployments/:id", "operator", "merged", removeDeployment, { roleIfForced: "admin" }],
+  // A compatibility check needs the operator role, because it sends journals to an address that the caller chooses.
+  ["POST", "/check", "operator", "merged", checkCode],
+  ["POST", "/check/triggers", "operator", "coordinator", checkTriggers],
+  ["POST", "/journals", "operator", "merged", sendJournals],
+  ["GET", "/services", "viewer", "merged", listServices],
+  ["GET", "/services/:service", "viewer", "merged", getService],
+  ["GET", "/services/:service/releases", "viewer", "merged", listReleases],
+  ["POST", "/deployments/:id/activate", "operator", "merged", activateDeployment],
+  ["POST", "/services/:service/roll-back", "operator", "merged", rollBackService],
+  // This route forwards the request itself.
+  [
+    "POST",
+    "/services/:service/handlers/:handler/send",
+    "operator",
+    "coordinator",
+    sendToHandler,
+    { parsesBody: true },
+  ],
+  ["GET", "/schedules", "viewer", "coordinator", scheduleRoutes.list],
+  ["POST", "/schedules", "operator", "coordinator", scheduleRoutes.create],
+  ["GET", "/schedules/:name", "viewer", "coordinator", scheduleRoutes.get],
+  ["PATCH", "/schedules/:name", "operator", "coordinator", scheduleRoutes.update],
+  ["DELETE", "/schedules/:name", "operator", "coordinator", scheduleRoutes.delete],
+  ["POST", "/schedules/:name/pause", "operator", "coordinator", scheduleRoutes.pause],
+  ["POST", "/schedules/:name/resume", "operator", "coordinator", scheduleRoutes.resume],
+  ["POST", "/schedules/:name/run", "operator", "coordinator", scheduleRoutes.run],
+  ["POST", "/schedules/:name/backfill", "operator", "coordinator", scheduleRoutes.backfill],
+  ["GET", "/events", "viewer", "coordinator", listEvents],
+  ["DELETE", "/events", "operator", "coordinator", deleteEvents],
+  ["POST", "/events/redeliver", "operator", "coordinator", redeliverEvents],
+  ["GET", "/subscriptions", "viewer", "coordinator", kafka.listSubscriptions],
+  ["POST", "/subscriptions", "operator", "coordinator", kafka.createSubscription],
+  ["GET", "/subscriptions/:id", "viewer", "coordinator", kafka.getSubscription],
+  ["PATCH", "/subscriptions/:id", "operator", "coordinator", kafka.updateSubscription],
+  ["DELETE", "/subscriptions/:id", "operator", "coordinator", kafka.deleteSubscription],
+  ["GET", "/kafka-clusters", "viewer", "coordinator", kafka.listKafkaClusters],
+  // A cluster determines where stored credentials are sent, and which certificate files the server reads.
+  ["POST", "/kafka-clusters", "admin", "coordinator", kafka.createKafkaCluster],
+  ["GET", "/kafka-clusters/:name", "viewer", "coordinator", kafka.getKafkaCluster],
+  ["PATCH", "/kafka-clusters/:name", "admin", "coordinator", kafka.updateKafkaCluster],
+  ["DELETE", "/kafka-clusters/:name", "admin", "coordinator", kafka.deleteKafkaCluster],
+  ["GET", "/webhook-queue", "viewer", "merged", webhookQueue.listQueuedDeliveries],
+  ["DELETE", "/webhook-queue", "operator", "merged", webhookQueue.deleteQueuedDeliveries],
+  ["POST", "/webhook-queue/retry", "operator", "merged", webhookQueue.retryQueuedDeliveries],
+  ["GET", "/tags", "viewer", "coordinator", listTags],
+  ["PUT", "/tags", "operator", "coordinator", putTags],
+  ["DELETE", "/tags", "operator", "coordinator", deleteTag],
+  ["GET", "/objects", "viewer", "merged", listObjects],
+  ["GET", "/decisions", "viewer", "merged", listDecisions],
+  ["POST", "/awakeables/:id/:verb", "operator", "awakeable", settleAwakeable, { parsesBody: true }],
+  ["GET", "/invocations", "viewer", "merged", listInvocations],
+  ["GET", "/invocations/count", "viewer", "merged", getInvocationCounts],
+  ["GET", "/invocations/failures", "viewer", "merged", getFailures],
+  ["GET", "/invocations/bulk", "viewer", "merged", listBulk],
+  // An action's entry in the action table may require a higher role.
+  ["POST", "/invocations/bulk", "operator", "merged", startBulk],
+  ["GET", "/invocations/bulk/:id", "viewer", "merged", getBulk],
+  ["DELETE", "/invocations/bulk/:id", "operator", "merged", stopBulk],
+  ["GET", "/invocations/:id", "viewer", "invocation", getInvocation],
+  ["GET", "/invocations/:id/tree", "viewer", "merged", getCallTree],
+  ["GET", "/invocations/:id/step-output", "operator", "invocation", getStepOutput],
+  ["GET", "/invocations/:id/journal", "viewer", "invocation", getJournal],
+  ["GET", "/invocations/:id/journal/:index", "operator", "invocation", getPayload],
+  [
+    "PATCH",
+    "/invocations/:id/purge-journal",
+    "operator",
+    "invocation",
+    asAdminRoute(patchesInvocation("purge-journal")),
+  ],
+  [
+    "PATCH",
+    "/invocations/:id/restart-as-new",
+    "operator",
+    "invocation",
+    asAdminRoute(patchesInvocation("restart-as-new")),
+  ],
+  ["POST PATCH", "/invocations/:id/:action", "operator", "invocation", actOnInvocation],
+  ["GET", "/services/:service/state", "viewer", "merged", listState],
+  ["GET", "/services/:service/state/:key", "viewer", "key", getState],
+  ["PUT", "/services/:service/state/:key", "operator", "key", putState, { parsesBody: true }],
+  ["PATCH", "/services/:service/state/:key", "operator", "key", patchState, { parsesBody: true }],
+  ["DELETE", "/services/:service/state/:key", "operator", "key", clearState],
+  ["GET", "/lists", "viewer", "merged", listLists],
+  ["GET", "/services/:service/lists/:key", "viewer", "key", getListItems],
+  ["DELETE", "/services/:service/lists/:key", "operator", "key", deleteList],
+  ["GET", "/streams", "viewer", "merged", listStreams],
+  ["POST", "/streams/bulk-delete", "operator", "merged", deleteStreams],
+  ["GET", "/services/:service/queue/:key", "viewer", "key", getQueue],
+  ["GET", "/services/:service/promises/:key", "viewer", "key", listPromises],
+  ["GET", "/services/:service/promises/:key/:name", "viewer", "key", getPromise],
+  [
+    "POST",
+    "/services/:service/promises/:key/:name/:verb",
+    "operator",
+    "key",
+    completePromise,
+    { parsesBody: true },
+  ],
+];
+
+export const adminRoutes: Router<RouteDeclaration> = new Router();
+for (const [methods, pattern, role, routing, handler, options] of ROUTES)
+  adminRoutes.on(methods, pattern, { role, routing, handler, ...options });
 
 /** The default retention limits of the audit log. */
 const KEPT: AuditLimits = { keptMs: 365 * 86_400_000, entriesMax: 10_000 };
@@ -252,14 +298,14 @@ export function createAdmin(
       const found = findRoute(method, segments);
       const { params } = found;
       form = found.form;
-      requireRole(identity, roleFor(found.operation, query));
+      requireRole(identity, roleFor(found.handler, query));
       const theirs = mayChange(method, segments)
         ? auditedEngine(engine, audit, known, (entry) => settings.onAction?.(changeAction(entry)))
         : engine;
       const limit = { bytesMax: settings.bodyBytesMax, name: "admin.bodyBytesMax", budget: settings.budget };
       const withBody = (body: Uint8Array): void => {
         const who = { engine: theirs, operator: known, onRefused };
-        answer(found, { ...scope, ...who, req, res, params, query, body }).catch(refuse);
+        answer(found.handler, { ...scope, ...who, req, res, params, query, body }).catch(refuse);
       };
       readBody(req, limit, withBody, refuse);
     } catch (error) {
@@ -270,7 +316,7 @@ export function createAdmin(
 
 /** The API that a route belongs to: Holdfast's own, or Restate's. */
 type Form = "ours" | "restate";
-type FoundRoute = Found<AdminRoute> & { readonly form: Form };
+type FoundRoute = Found<RouteDeclaration> & { readonly form: Form };
 
 /**
  * Finds the route for a path. If both APIs have the path, Holdfast's route wins. A versioned path always uses Restate's
@@ -282,12 +328,10 @@ function findRoute(method: string, segments: readonly string[]): FoundRoute {
   const versioned = versionedPath(segments);
   if (versioned !== undefined) {
     if (versioned.apiVersion === undefined) throw unknownVersion(segments[0]);
-    const found = restateRoutes.find(method, versioned.segments);
-    return { ...found, form: "restate", handler: asAdminRoute(found.handler, versioned.apiVersion) };
+    return fromRestate(restateRoutes.find(method, versioned.segments), versioned.apiVersion);
   }
   const restates = restateRoutes.peek(method, segments);
-  if (restates !== undefined)
-    return { ...restates, form: "restate", handler: asAdminRoute(restates.handler) };
+  if (restates !== undefined) return fromRestate(restates);
   const allowed = [...adminRoutes.methodsOf(segments), ...restateRoutes.methodsOf(segments)];
   if (allowed.length > 0) throw refusalOfPath(method, segments, allowed);
   throw pathNotFound(segments, {
@@ -297,15 +341,25 @@ function findRoute(method: string, segments: readonly string[]): FoundRoute {
   });
 }
 
+function fromRestate(
+  { handler: route, ...found }: Found<RouteDeclaration<RestateRoute>>,
+  version?: ApiVersion,
+): FoundRoute {
+  return { ...found, form: "restate", handler: { ...route, handler: asAdminRoute(route.handler, version) } };
+}
+
 function unknownVersion(version: string | undefined): RestateRefusal {
   const known = API_VERSIONS.map((number) => `v${number}`).join(", ");
   return new RestateRefusal(400, `Unsupported admin API version ${version}; supported versions: ${known}`);
 }
 
-async function answer({ handler: route, operation }: FoundRoute, exchange: AdminExchange): Promise<void> {
-  if (exchange.engine.partitions !== undefined && (await forwardToOwner(operation, exchange))) return;
-  const needsInspection = exchange.engine.bodies.isLarge(exchange.body.length) && !PAYLOAD_ROUTES.has(route);
-  const answered = await route(needsInspection ? await withInspection(exchange) : exchange);
+async function answer(
+  { handler, routing, parsesBody }: RouteDeclaration,
+  exchange: AdminExchange,
+): Promise<void> {
+  if (exchange.engine.partitions !== undefined && (await forwardToOwner(routing, exchange))) return;
+  const needsInspection = exchange.engine.bodies.isLarge(exchange.body.length) && parsesBody !== true;
+  const answered = await handler(needsInspection ? await withInspection(exchange) : exchange);
   // The route has written the response itself.
   if (answered === undefined) return;
   const { status = 200, body, headers = [] } = answered;

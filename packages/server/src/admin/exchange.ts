@@ -1,6 +1,6 @@
 /** A request to the admin API, with the dependencies that its route needs to respond. */
 
-import { closestName, HoldfastError } from "@holdfast/protocol";
+import { closestName, HoldfastError, roleCovers, type Identity, type Role } from "@holdfast/protocol";
 
 import { parseInspected, REQUEST_VALUES_MAX, type JsonInspection } from "../bodies/json-inspection.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
@@ -118,4 +118,40 @@ export function queryCount(value: string | undefined, name: string, fallback: nu
   if (count > max)
     throw new HoldfastError("limit-exceeded", { what: `"${name}"`, name: `${name} per page`, limit: max });
   return count;
+}
+
+/** Which partition serves a route, if there are several. Partition 0 receives every request. */
+export type Routing =
+  /** Forwarded to the owner of the invocation or awakeable in the parameter `id`. */
+  | "invocation"
+  | "awakeable"
+  /** Forwarded to the owner of the object or workflow key in the path, or in the body. */
+  | "key"
+  | "key-in-body"
+  /** Served by partition 0, which has all of the data. */
+  | "coordinator"
+  /** Served by partition 0, and the route itself involves the other partitions. */
+  | "merged";
+
+export type RouteOptions = {
+  /** The role that is required if the query parameter `force` is set. */
+  readonly roleIfForced?: Role;
+  /** True if the route runs its own body task, and therefore needs no inspection. */
+  readonly parsesBody?: boolean;
+};
+
+/** A route for viewers must hide payloads from them. See `payloads.ts`, and `hidesPayloads` for queries. */
+export type RouteDeclaration<Handler = AdminRoute> = RouteOptions & {
+  readonly role: Role;
+  readonly routing: Routing;
+  readonly handler: Handler;
+};
+
+/** Returns the role that a request requires. `query` is the request's query string. */
+export function roleFor({ role, roleIfForced = role }: RouteDeclaration, query: string): Role {
+  return new URLSearchParams(query).getAll("force").some((value) => value !== "false") ? roleIfForced : role;
+}
+
+export function requireRole({ role }: Identity, needed: Role): void {
+  if (!roleCovers(role, needed)) throw new HoldfastError("role-required", { needed, role });
 }

@@ -13,7 +13,7 @@ import { views } from "../query/views/views.ts";
 import { adminRoutes } from "./admin.ts";
 import { readAdminTokens } from "./operators.ts";
 import { restateRoutes } from "./restate/routes.ts";
-import { decidedRole } from "./route-roles.ts";
+import { declarationOf } from "./testing/admin-operations.ts";
 
 /** Appears in every payload on the server, and nowhere else. */
 const CANARY = "canary-in-every-payload-7Q";
@@ -123,16 +123,13 @@ function filled(operation: string): string[] {
   return path.includes("{id}") ? invocations.map((id) => path.replace("{id}", id)) : [path];
 }
 
-const OWN = adminRoutes.operations;
-const RESTATES = restateRoutes.operations.map((operation) => operation.replace(" /", " /v3/"));
-
 describe("every route", () => {
-  it("has an explicitly assigned role", () => {
-    for (const operation of [...OWN, ...restateRoutes.operations])
-      assert.ok(decidedRole(operation), `${operation} needs a line in route-roles.ts`);
-  });
-
-  const needed = [...OWN, ...RESTATES].map((operation) => [operation, decidedRole(operation)] as const);
+  const needed = [
+    ...adminRoutes.operations.map((each) => [each, declarationOf(adminRoutes, each).role] as const),
+    ...restateRoutes.operations.map(
+      (each) => [each.replace(" /", " /v3/"), declarationOf(restateRoutes, each).role] as const,
+    ),
+  ];
 
   it("rejects callers whose role is too low, and names the required role", async () => {
     const lower: Readonly<Record<Role, readonly Role[]>> = {

@@ -27,11 +27,11 @@ import {
   readQuery,
   type AdminAnswer,
   type AdminExchange,
+  requireRole,
 } from "../exchange.ts";
 import { requireInvocation, resolveFilter } from "../invocations/invocation-lookup.ts";
 import { readFilter } from "../invocations/invocation-search.ts";
 import { acceptsLargeNumbers } from "../large-numbers.ts";
-import { requireRole } from "../route-roles.ts";
 import { actionShape, readAction, type ActionRequest } from "./action-request.ts";
 import { actOn } from "./judge-moves.ts";
 

@@ -9,10 +9,11 @@ import { until } from "@holdfast/testkit";
 import { PING } from "../../engine/partition-calls.ts";
 import { servePartitions } from "../../server/testing/partitions.ts";
 import { adminRoutes } from "../admin.ts";
+import { roleFor } from "../exchange.ts";
 import { BLOCKER } from "../invocations/blocking-chain.ts";
 import { restateRoutes } from "../restate/routes.ts";
+import { declarationOf } from "../testing/admin-operations.ts";
 import { partitionedAdmin } from "../testing/partitioned-admin.ts";
-import { routingOf } from "./route-table.ts";
 
 const box = object("box", {
   wait: async (ctx) => await ctx.awakeable().promise,
@@ -20,12 +21,16 @@ const box = object("box", {
 });
 const pinned = object("pinned", { get: async (ctx) => await ctx.state.get("n") });
 
-it("classifies every route", () => {
-  const operations = [...adminRoutes.operations, ...restateRoutes.operations];
-  assert.deepEqual(
-    operations.filter((operation) => routingOf(operation) === undefined),
-    [],
-  );
+it("gives a route that both APIs have the same roles and routing", () => {
+  const shared = restateRoutes.operations.filter((operation) => adminRoutes.operations.includes(operation));
+  assert.ok(shared.includes("DELETE /deployments/{id}"));
+  for (const operation of shared) {
+    const [own, restate] = [adminRoutes, restateRoutes].map((router) => {
+      const route = declarationOf(router, operation);
+      return [roleFor(route, ""), roleFor(route, "force=true"), route.routing];
+    });
+    assert.deepEqual(restate, own, operation);
+  }
 });
 
 it("forwards requests to the owner of an invocation, awakeable or key, as the same operator", async (t) => {

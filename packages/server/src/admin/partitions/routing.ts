@@ -6,17 +6,16 @@ import { placeOf, type ObjectName } from "@holdfast/engine";
 import { HoldfastError, parseAwakeableId } from "@holdfast/protocol";
 
 import { PING, callPartition } from "../../engine/partition-calls.ts";
-import { param, type AdminExchange } from "../exchange.ts";
+import { param, type AdminExchange, type Routing } from "../exchange.ts";
 import { resolveInvocationId } from "../invocations/invocation-lookup.ts";
-import { routingOf } from "./route-table.ts";
 
 /** The interval between checks that the owner of a pending request still responds, in ms. */
 const CHECK_MS = 500;
 
 /** Returns false if this partition must serve the request. */
-export async function forwardToOwner(operation: string, exchange: AdminExchange): Promise<boolean> {
+export async function forwardToOwner(routing: Routing, exchange: AdminExchange): Promise<boolean> {
   const owner = exchange.engine.tables.partitions.isCoordinator
-    ? await ownerOf(operation, exchange)
+    ? await ownerOf(routing, exchange)
     : undefined;
   if (owner !== undefined) await forwardTo(owner, exchange);
   return owner !== undefined;
@@ -47,12 +46,12 @@ export async function forwardTo(
 }
 
 /** Returns undefined for this partition. A malformed ID or body also stays here, where its route rejects it. */
-async function ownerOf(operation: string, exchange: AdminExchange): Promise<number | undefined> {
+async function ownerOf(routing: Routing, exchange: AdminExchange): Promise<number | undefined> {
   const { engine, query } = exchange;
   const { partitions } = engine.tables;
   const ownerOfKey = (name: Omit<ObjectName, "service">): number | undefined =>
     partitions.remoteOwnerAt(placeOf(partitions.placement, { ...name, service: param(exchange, "service") }));
-  switch (routingOf(operation) ?? "unavailable") {
+  switch (routing) {
     case "invocation":
       return partitions.remoteOwnerOf(await resolveInvocationId(engine, param(exchange, "id")));
     case "awakeable":
@@ -66,8 +65,6 @@ async function ownerOf(operation: string, exchange: AdminExchange): Promise<numb
     case "coordinator":
     case "merged":
       return undefined;
-    case "unavailable":
-      throw new HoldfastError("partitions-unsupported", { what: operation });
   }
 }
 

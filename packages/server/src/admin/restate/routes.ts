@@ -3,7 +3,10 @@
  * with Holdfast unchanged.
  */
 
+import type { Role } from "@holdfast/protocol";
+
 import { Router } from "../../http/router.ts";
+import type { Routing, RouteOptions, RouteDeclaration } from "../exchange.ts";
 import * as kafkaRoutes from "../kafka-routes.ts";
 import { adminOpenApi, type DescribedRoute, type RouteDescription } from "./admin-openapi.ts";
 import { removeDeployments } from "./deployment-removals.ts";
@@ -20,10 +23,17 @@ import { getClusterHealth, getHealth, getVersion } from "./server-info.ts";
 import { getHandler, getOpenApi, getService, listHandlers, listServices, patchService } from "./services.ts";
 import { modifyState } from "./state.ts";
 
-type Row = DescribedRoute & { readonly answer: RestateRoute };
+type Row = DescribedRoute & RouteDeclaration<RestateRoute>;
 
-function row(methods: string, pattern: string, answer: RestateRoute, about: RouteDescription): Row {
-  return { methods, pattern, answer, about };
+function row(
+  methods: string,
+  pattern: string,
+  role: Role,
+  routing: Routing,
+  handler: RestateRoute,
+  { roleIfForced = role, ...about }: RouteDescription & Pick<RouteOptions, "roleIfForced">,
+): Row {
+  return { methods, pattern, role, roleIfForced, routing, handler, about };
 }
 
 /** Defines the route for one kind of invocation change. It responds with 202 if the change takes effect later. */
@@ -34,12 +44,12 @@ function change(
   more: Partial<Pick<RouteDescription, "query" | "answers">> = {},
 ): Row {
   const about = { id, tag: "invocations", summary, answers: { 200: null }, ...more };
-  return row("PATCH", `/invocations/:id/${name}`, patchesInvocation(name), about);
+  return row("PATCH", `/invocations/:id/${name}`, "operator", "invocation", patchesInvocation(name), about);
 }
 
 /** Defines a route that this server does not support. */
 function lacking(methods: string, pattern: string, id: string, what: string): Row {
-  return row(methods, pattern, refuses(what), {
+  return row(methods, pattern, "operator", "coordinator", refuses(what), {
     id,
     tag: "not supported",
     summary: `Not supported: ${what}`,
@@ -51,25 +61,25 @@ const QUEUES = "vqueues";
 const LATER = { answers: { 200: null, 202: null } };
 
 const server: readonly Row[] = [
-  row("GET", "/health", getHealth, {
+  row("GET", "/health", "viewer", "merged", getHealth, {
     id: "health",
     tag: "server",
     summary: "Check the server's health",
     answers: { 200: null },
   }),
-  row("GET", "/version", getVersion, {
+  row("GET", "/version", "viewer", "coordinator", getVersion, {
     id: "version",
     tag: "server",
     summary: "Get the server and API versions",
     answers: { 200: "Version" },
   }),
-  row("GET", "/cluster-health", getClusterHealth, {
+  row("GET", "/cluster-health", "viewer", "coordinator", getClusterHealth, {
     id: "cluster_health",
     tag: "server",
     summary: "Get the cluster's name and members",
     answers: { 200: "ClusterHealth" },
   }),
-  row("GET", "/openapi", getAdminOpenApi, {
+  row("GET", "/openapi", "viewer", "coordinator", getAdminOpenApi, {
     id: "openapi_spec",
     tag: "server",
     summary: "Get this OpenAPI document",
@@ -78,40 +88,42 @@ const server: readonly Row[] = [
 ];
 
 const deployments: readonly Row[] = [
-  row("GET", "/deployments", listDeployments, {
+  row("GET", "/deployments", "viewer", "merged", listDeployments, {
     id: "list_deployments",
     tag: "deployments",
     summary: "List deployments",
     answers: { 200: "DeploymentList" },
   }),
-  row("POST", "/deployments", registerDeployment, {
+  row("POST", "/deployments", "operator", "merged", registerDeployment, {
     id: "create_deployment",
     tag: "deployments",
     summary: "Register a deployment",
     body: "Registration",
     answers: { 200: "Registered", 201: "Registered" },
   }),
-  row("GET", "/deployments/:id", getDeployment, {
+  row("GET", "/deployments/:id", "viewer", "merged", getDeployment, {
     id: "get_deployment",
     tag: "deployments",
     summary: "Get a deployment and its services",
     answers: { 200: "DetailedDeployment" },
   }),
-  row("PATCH", "/deployments/:id", updateDeployment, {
+  row("PATCH", "/deployments/:id", "operator", "merged", updateDeployment, {
     id: "update_deployment",
     tag: "deployments",
     summary: "Update the address or services of a deployment",
     body: "DeploymentUpdate",
     answers: { 200: "DetailedDeployment" },
   }),
-  row("DELETE", "/deployments/:id", removeDeployment, {
+  row("DELETE", "/deployments/:id", "operator", "merged", removeDeployment, {
     id: "delete_deployment",
     tag: "deployments",
     summary: "Remove a deployment",
+    roleIfForced: "admin",
     query: ["force"],
     answers: { 202: null },
   }),
-  row("POST", "/deployments/bulk-delete", removeDeployments, {
+  // This route takes `force` in the body, which the role check cannot see, so it always needs the admin role.
+  row("POST", "/deployments/bulk-delete", "admin", "merged", removeDeployments, {
     id: "bulk_delete_deployments",
     tag: "deployments",
     summary: "Remove multiple deployments independently",
@@ -121,69 +133,77 @@ const deployments: readonly Row[] = [
 ];
 
 const services: readonly Row[] = [
-  row("GET", "/services", listServices, {
+  row("GET", "/services", "viewer", "merged", listServices, {
     id: "list_services",
     tag: "services",
     summary: "List services",
     answers: { 200: "ServiceList" },
   }),
-  row("GET", "/services/:service", getService, {
+  row("GET", "/services/:service", "viewer", "merged", getService, {
     id: "get_service",
     tag: "services",
     summary: "Get a service and its effective options",
     answers: { 200: "Service" },
   }),
-  row("PATCH", "/services/:service", patchService, {
+  // This route sets retention periods, and whether a service is public.
+  row("PATCH", "/services/:service", "admin", "coordinator", patchService, {
     id: "modify_service",
     tag: "services",
     summary: "Update the options of a service's latest revision",
     body: "ServiceUpdate",
     answers: { 200: "Service" },
   }),
-  row("GET", "/services/:service/openapi", getOpenApi, {
+  row("GET", "/services/:service/openapi", "viewer", "coordinator", getOpenApi, {
     id: "get_service_openapi",
     tag: "services",
     summary: "Get the OpenAPI document of a service",
     answers: { 200: "document" },
   }),
-  row("GET", "/services/:service/handlers", listHandlers, {
+  row("GET", "/services/:service/handlers", "viewer", "coordinator", listHandlers, {
     id: "list_service_handlers",
     tag: "services",
     summary: "List the handlers of a service",
     answers: { 200: "HandlerList" },
   }),
-  row("GET", "/services/:service/handlers/:handler", getHandler, {
+  row("GET", "/services/:service/handlers/:handler", "viewer", "coordinator", getHandler, {
     id: "get_service_handler",
     tag: "services",
     summary: "Get a handler and its effective options",
     answers: { 200: "Handler" },
   }),
-  row("POST", "/services/:service/state", modifyState, {
+  row("POST", "/services/:service/state", "operator", "key-in-body", modifyState, {
     id: "modify_service_state",
     tag: "services",
     summary: "Replace the state of an object or workflow",
     body: "StateUpdate",
     answers: { 202: null },
   }),
-  row("POST", "/internal/services/:service/serdes/:direction/*serde", convertValue, {
-    id: "convert_value",
-    tag: "services",
-    summary: "Convert between JSON and bytes with the service's SDK",
-    query: ["serving"],
-    body: "bytes",
-    answers: { 200: "bytes" },
-  }),
+  row(
+    "POST",
+    "/internal/services/:service/serdes/:direction/*serde",
+    "operator",
+    "coordinator",
+    convertValue,
+    {
+      id: "convert_value",
+      tag: "services",
+      summary: "Convert between JSON and bytes with the service's SDK",
+      query: ["serving"],
+      body: "bytes",
+      answers: { 200: "bytes" },
+    },
+  ),
 ];
 
 const invocations: readonly Row[] = [
-  row("DELETE", "/invocations/:id", deleteInvocation, {
+  row("DELETE", "/invocations/:id", "operator", "invocation", deleteInvocation, {
     id: "delete_invocation",
     tag: "invocations",
     summary: "Cancel, kill or purge an invocation",
     query: ["mode"],
     answers: { 202: null },
   }),
-  row("POST", "/internal/invocations_batch_operations/:change", changeMany, {
+  row("POST", "/internal/invocations_batch_operations/:change", "operator", "merged", changeMany, {
     id: "change_invocations",
     tag: "invocations",
     summary: "Apply an action to multiple invocations independently",
@@ -208,14 +228,14 @@ const invocations: readonly Row[] = [
 ];
 
 const limits: readonly Row[] = [
-  row("PUT", "/limits/rules", upsertRules, {
+  row("PUT", "/limits/rules", "operator", "coordinator", upsertRules, {
     id: "upsert_rules",
     tag: "limits",
     summary: "Create or update concurrency rules for scopes atomically",
     body: "RuleChanges",
     answers: { 200: "Rules" },
   }),
-  row("POST", "/limits/rules/bulk-delete", deleteRules, {
+  row("POST", "/limits/rules/bulk-delete", "operator", "coordinator", deleteRules, {
     id: "delete_rules",
     tag: "limits",
     summary: "Remove rules and return the patterns that existed",
@@ -244,66 +264,80 @@ function withoutBody(route: RestateRoute): RestateRoute {
 }
 
 const kafka: readonly Row[] = [
-  row("GET", "/subscriptions", kafkaRoutes.listSubscriptions, {
+  row("GET", "/subscriptions", "viewer", "coordinator", kafkaRoutes.listSubscriptions, {
     id: "list_subscriptions",
     tag: "kafka",
     summary: "List subscriptions",
     query: ["source", "sink"],
     answers: { 200: "SubscriptionList" },
   }),
-  row("POST", "/subscriptions", readingBody(kafkaRoutes.createSubscription), {
+  row("POST", "/subscriptions", "operator", "coordinator", readingBody(kafkaRoutes.createSubscription), {
     id: "create_subscription",
     tag: "kafka",
     summary: "Subscribe a handler to a Kafka topic",
     body: "NewSubscription",
     answers: { 201: "Subscription" },
   }),
-  row("GET", "/subscriptions/:id", kafkaRoutes.getSubscription, {
+  row("GET", "/subscriptions/:id", "viewer", "coordinator", kafkaRoutes.getSubscription, {
     id: "get_subscription",
     tag: "kafka",
     summary: "Get a subscription",
     answers: { 200: "Subscription" },
   }),
-  row("DELETE", "/subscriptions/:id", withoutBody(kafkaRoutes.deleteSubscription), {
-    id: "delete_subscription",
-    tag: "kafka",
-    summary: "Delete a subscription",
-    answers: { 202: null },
-  }),
-  row("GET", "/kafka-clusters", kafkaRoutes.listKafkaClusters, {
+  row(
+    "DELETE",
+    "/subscriptions/:id",
+    "operator",
+    "coordinator",
+    withoutBody(kafkaRoutes.deleteSubscription),
+    {
+      id: "delete_subscription",
+      tag: "kafka",
+      summary: "Delete a subscription",
+      answers: { 202: null },
+    },
+  ),
+  row("GET", "/kafka-clusters", "viewer", "coordinator", kafkaRoutes.listKafkaClusters, {
     id: "list_kafka_clusters",
     tag: "kafka",
     summary: "List Kafka clusters",
     answers: { 200: "KafkaClusterList" },
   }),
-  row("POST", "/kafka-clusters", readingBody(kafkaRoutes.createKafkaCluster), {
+  row("POST", "/kafka-clusters", "admin", "coordinator", readingBody(kafkaRoutes.createKafkaCluster), {
     id: "create_kafka_cluster",
     tag: "kafka",
     summary: "Create a Kafka cluster",
     body: "NewKafkaCluster",
     answers: { 201: "KafkaCluster" },
   }),
-  row("GET", "/kafka-clusters/:name", kafkaRoutes.getKafkaCluster, {
+  row("GET", "/kafka-clusters/:name", "viewer", "coordinator", kafkaRoutes.getKafkaCluster, {
     id: "get_kafka_cluster",
     tag: "kafka",
     summary: "Get a Kafka cluster",
     query: ["include_subscriptions"],
     answers: { 200: "KafkaCluster" },
   }),
-  row("PATCH", "/kafka-clusters/:name", readingBody(kafkaRoutes.updateKafkaCluster), {
+  row("PATCH", "/kafka-clusters/:name", "admin", "coordinator", readingBody(kafkaRoutes.updateKafkaCluster), {
     id: "update_kafka_cluster",
     tag: "kafka",
     summary: "Replace the properties of a Kafka cluster",
     body: "KafkaClusterUpdate",
     answers: { 200: "KafkaCluster" },
   }),
-  row("DELETE", "/kafka-clusters/:name", withoutBody(kafkaRoutes.deleteKafkaCluster), {
-    id: "delete_kafka_cluster",
-    tag: "kafka",
-    summary: "Delete a Kafka cluster",
-    query: ["force"],
-    answers: { 202: null },
-  }),
+  row(
+    "DELETE",
+    "/kafka-clusters/:name",
+    "admin",
+    "coordinator",
+    withoutBody(kafkaRoutes.deleteKafkaCluster),
+    {
+      id: "delete_kafka_cluster",
+      tag: "kafka",
+      summary: "Delete a Kafka cluster",
+      query: ["force"],
+      answers: { 202: null },
+    },
+  ),
 ];
 
 const notOffered: readonly Row[] = [
@@ -338,8 +372,8 @@ const QUERY: DescribedRoute = {
   },
 };
 
-export const restateRoutes: Router<RestateRoute> = new Router<RestateRoute>();
-for (const { methods, pattern, answer } of TABLE) restateRoutes.on(methods, pattern, answer);
+export const restateRoutes: Router<RouteDeclaration<RestateRoute>> = new Router();
+for (const route of TABLE) restateRoutes.on(route.methods, route.pattern, route);
 
 function getAdminOpenApi({ settings, apiVersion }: RestateExchange): RestateAnswer {
   const { version, token, tokens = [] } = settings;
