@@ -8,7 +8,6 @@ import type {
   AcknowledgeRequest,
   Incident,
   IncidentCounts,
-  IncidentEvent,
   IncidentReport,
   LimitInfo,
   VersionInfo,
@@ -24,6 +23,7 @@ import type { Kafka } from "../kafka/kafka.ts";
 import type { Sample } from "../metrics/sample.ts";
 import type { QueryHost } from "../query/query-host.ts";
 import type { AuditLimits } from "./audit/audit-log.ts";
+import type { RecordedEvent } from "./incident-timeline.ts";
 import type { OperatorAction } from "./operator-actions.ts";
 import type { AdminToken } from "./operators.ts";
 import type { Problem } from "./problems.ts";
@@ -42,9 +42,6 @@ export interface ClusterAccess {
   problems(): readonly Problem[];
   measure(): readonly Sample[];
 }
-
-/** An event of an incident, with its time in epoch milliseconds. */
-export type RecordedEvent = Omit<IncidentEvent, "at"> & { readonly at: number };
 
 /** The settings of the admin API. */
 export type AdminSettings = {

@@ -3,11 +3,19 @@
  * server.
  */
 
-import { HoldfastError, stringifyExactJson, type Role } from "@holdfast/protocol";
+import {
+  HoldfastError,
+  stringifyExactJson,
+  type Role,
+  REASON_HEADER,
+  REASON_LENGTH_MAX,
+} from "@holdfast/protocol";
 
+import { decodeUtf8 } from "../base/strict-json.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { checkAccess, refuseSimplePost, type AccessRules } from "../http/access.ts";
-import type { HttpHandler } from "../http/exchange.ts";
+import type { HttpHandler, HttpRequest } from "../http/exchange.ts";
+import { invalid } from "../http/json-request.ts";
 import { readBody } from "../http/request-body.ts";
 import { pathNotFound, readPath } from "../http/request-path.ts";
 import { sendError, sendJsonText } from "../http/response.ts";
@@ -15,15 +23,12 @@ import { refusalOfPath, Router, type Found } from "../http/router.ts";
 import { actOnInvocation, getBulk, listBulk, startBulk, stopBulk } from "./actions/action-routes.ts";
 import { BulkActions, type BulkDeps } from "./actions/bulk-actions.ts";
 import type { AdminSettings } from "./admin-settings.ts";
-import { testAlerts } from "./alerts-route.ts";
 import { AuditLog, type AuditLimits } from "./audit/audit-log.ts";
 import { listAudit } from "./audit/audit-route.ts";
 import { auditedEngine } from "./audit/audited-engine.ts";
 import { getBackup } from "./backup-route.ts";
-import { getCallTree } from "./call-tree/tree-route.ts";
 import { getChanges } from "./changes.ts";
-import { checkCode } from "./check/check-route.ts";
-import { sendJournals } from "./check/journals-route.ts";
+import { checkCode, sendJournals, checkTriggers } from "./check/check-route.ts";
 import { getCluster, handOver } from "./cluster-routes.ts";
 import { asksForConsole, sendConsole } from "./console-page.ts";
 import { DeploymentChanges } from "./deployments/deployment-changes.ts";
@@ -33,8 +38,7 @@ import {
   listDeployments,
   removeDeployment,
 } from "./deployments/deployments.ts";
-import { listReleases } from "./deployments/releases.ts";
-import { getService, listServices } from "./deployments/services.ts";
+import { listReleases, getService, listServices } from "./deployments/services.ts";
 import { deleteEvents, listEvents, redeliverEvents } from "./events/event-routes.ts";
 import {
   withInspection,
@@ -48,26 +52,38 @@ import {
   type RouteDeclaration,
 } from "./exchange.ts";
 import { getHistory } from "./history-route.ts";
-import { acknowledgeIncident, getIncident, getIncidents, unacknowledgeIncident } from "./incidents-route.ts";
-import { listDecisions, settleAwakeable } from "./invocations/decisions.ts";
-import { getFailures } from "./invocations/failures.ts";
-import { getInvocationCounts } from "./invocations/invocation-counts.ts";
-import { getInvocation, getJournal, getPayload, listInvocations } from "./invocations/invocations.ts";
-import { getStepOutput } from "./invocations/step-output.ts";
+import {
+  testAlerts,
+  acknowledgeIncident,
+  getIncident,
+  getIncidents,
+  unacknowledgeIncident,
+} from "./incidents-route.ts";
+import {
+  getCallTree,
+  listDecisions,
+  settleAwakeable,
+  getFailures,
+  getInvocationCounts,
+  getInvocation,
+  getJournal,
+  getPayload,
+  listInvocations,
+  getStepOutput,
+} from "./invocations/invocations.ts";
 import * as kafka from "./kafka-routes.ts";
 import { deleteLimitRule, listLimitRules, pauseLimitRule, resumeLimitRule } from "./limit-rules.ts";
 import { deleteList, getListItems, listLists } from "./lists.ts";
-import { getMetrics } from "./metrics-route.ts";
 import { getQueue, listObjects } from "./objects.ts";
 import { changeAction, mayChange, refusedAction } from "./operator-actions.ts";
 import { sendToHandler } from "./operator-sends.ts";
-import { addressOf, identifier, reasonOf, type Operator } from "./operators.ts";
+import { identifier, type Operator } from "./operators.ts";
 import { servePartition } from "./partitions/procedures.ts";
 import { forwardToOwner } from "./partitions/routing.ts";
 import { completePromise, getPromise, listPromises } from "./promises.ts";
 import { answerQuery } from "./query-route.ts";
 import { resumeRestarts } from "./restart/sliced-restart.ts";
-import { registerInEitherForm, updateInEitherForm } from "./restate/either-form.ts";
+import { getVersion, registerInEitherForm, updateInEitherForm } from "./restate/either-form.ts";
 import {
   asAdminRoute,
   API_VERSIONS,
@@ -81,15 +97,12 @@ import { RestateRefusal, sendRefusal } from "./restate/refusal.ts";
 import { restateRoutes } from "./restate/routes.ts";
 import { scheduleRoutes } from "./schedules/schedule-routes.ts";
 import { search } from "./search/search-route.ts";
-import { getCounts } from "./server-counts.ts";
-import { getConfig, getHealth, getIdentity, getLimits, getVersion } from "./server-info.ts";
+import { getMetrics, getCounts, getConfig, getHealth, getIdentity, getLimits } from "./server-info.ts";
 import { clearState, getState, listState, patchState, putState } from "./state.ts";
 import { deleteStreams, listStreams } from "./streams.ts";
 import { deleteTag, listTags, putTags } from "./tags.ts";
-import { checkTriggers } from "./triggers/triggers-route.ts";
-import { rollBackService } from "./versions/roll-back.ts";
 import { RollBacks } from "./versions/roll-backs.ts";
-import { getUnserved, listSinceNames } from "./versions/routes.ts";
+import { rollBackService, getUnserved, listSinceNames } from "./versions/routes.ts";
 import * as webhookQueue from "./webhook-queue-routes.ts";
 
 /** Responses for paths with these prefixes may be streamed, which only Node's HTTP server supports. */
@@ -364,4 +377,20 @@ async function answer(
   if (answered === undefined) return;
   const { status = 200, body, headers = [] } = answered;
   sendJsonText(exchange.res, status, stringifyExactJson(body), ["cache-control", "no-store", ...headers]);
+}
+
+export function addressOf({ socket, forwarded }: HttpRequest): Pick<Operator, "from"> {
+  const from = forwarded === undefined ? socket.remoteAddress : forwarded.client;
+  return from === undefined ? {} : { from };
+}
+
+/** Throws `request-invalid` for a reason that cannot be stored. */
+export function reasonOf({ headers }: HttpRequest): Pick<Operator, "reason"> {
+  const given = headers[REASON_HEADER];
+  if (given === undefined) return {};
+  const reason = decodeUtf8(Buffer.from(String(given), "latin1"))?.trim();
+  if (reason === undefined) throw invalid(`the header ${REASON_HEADER} is not valid UTF-8`);
+  if (reason.length > REASON_LENGTH_MAX)
+    throw invalid(`the header ${REASON_HEADER} is longer than ${REASON_LENGTH_MAX} characters`);
+  return reason === "" ? {} : { reason };
 }

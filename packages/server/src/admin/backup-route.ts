@@ -6,8 +6,7 @@ import { pipeline } from "node:stream/promises";
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import { noteReading } from "./audit/noted-reading.ts";
-import { readQuery, type AdminExchange } from "./exchange.ts";
+import { noteReading, readQuery, type AdminExchange } from "./exchange.ts";
 
 /**
  * How long the client may go without reading. An unfinished backup blocks other backups, and makes changed store pages take

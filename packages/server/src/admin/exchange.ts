@@ -3,6 +3,7 @@
 import { closestName, HoldfastError, roleCovers, type Identity, type Role } from "@holdfast/protocol";
 
 import { parseInspected, REQUEST_VALUES_MAX, type JsonInspection } from "../bodies/json-inspection.ts";
+import { auditDocument } from "../engine/audit-entry.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
 import { invalid, parseBody } from "../http/json-request.ts";
@@ -11,6 +12,7 @@ import type { BulkActions } from "./actions/bulk-actions.ts";
 import type { AdminSettings } from "./admin-settings.ts";
 import type { AuditLog } from "./audit/audit-log.ts";
 import type { DeploymentChanges } from "./deployments/deployment-changes.ts";
+import { changeAction } from "./operator-actions.ts";
 import type { Operator } from "./operators.ts";
 import type { RollBackRunner } from "./versions/roll-back-order.ts";
 
@@ -154,4 +156,18 @@ export function roleFor({ role, roleIfForced = role }: RouteDeclaration, query: 
 
 export function requireRole({ role }: Identity, needed: Role): void {
   if (!roleCovers(role, needed)) throw new HoldfastError("role-required", { needed, role });
+}
+
+/**
+ * Writes an audit log entry for a bulk export of payloads, even though the export is read-only. A failed write is ignored,
+ * because a full disk must not prevent a backup.
+ */
+export function noteReading(
+  { engine, audit, operator, settings }: AdminExchange,
+  action: string,
+  target: string,
+): void {
+  const entry = audit.entryOf(operator, { action, target });
+  engine.propose({ kind: "keep-documents" }, [auditDocument(entry)]).catch(() => undefined);
+  settings.onAction?.(changeAction(entry));
 }

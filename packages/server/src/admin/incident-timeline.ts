@@ -15,9 +15,10 @@ import {
 } from "@holdfast/protocol";
 
 import { iso } from "../base/shown-time.ts";
+import type { EngineAccess } from "../engine/engine-access.ts";
 import { nameOfRelease } from "../history/releases.ts";
-import type { RecordedEvent } from "./admin-settings.ts";
-import type { AdminExchange } from "./exchange.ts";
+import { BulkActions } from "./actions/bulk-actions.ts";
+import { AuditLog } from "./audit/audit-log.ts";
 
 /** The last release before an incident is listed if it is at most this much older. */
 const RELEASE_BEFORE_MS = DAY;
@@ -38,18 +39,20 @@ const RELEASE_TEXTS: Readonly<Record<ReleaseCause, (name: string) => string>> = 
 /** The service and the duration of an incident, in epoch milliseconds. Both ends are included. */
 type Extent = { readonly service: string; readonly from: number; readonly to: number };
 
+type Sources = { readonly engine: EngineAccess; readonly audit: AuditLog; readonly bulk: BulkActions };
+
 export async function timelineOf(
-  exchange: AdminExchange,
+  sources: Sources,
   { service, since, healedAt }: Incident,
   events: readonly RecordedEvent[],
 ): Promise<readonly IncidentEvent[]> {
-  const { engine } = exchange;
+  const { engine } = sources;
   const period = {
     from: Date.parse(since),
     to: healedAt === undefined ? engine.now() : Date.parse(healedAt),
   };
   const releases = service === undefined ? [] : releasesDuring(engine.tables, { service, ...period });
-  const actions = service === undefined ? [] : await actionsDuring(exchange, { service, ...period });
+  const actions = service === undefined ? [] : await actionsDuring(sources, { service, ...period });
   // The sort is stable, so a release precedes a failure in the same millisecond.
   return [...releases, ...events, ...actions]
     .toSorted((a, b) => a.at - b.at)
@@ -69,7 +72,7 @@ function releasesDuring(tables: Tables, { service, from, to }: Extent): readonly
 
 /** Every role may read the audit log, except for the `value` of an entry. The events omit that field. */
 async function actionsDuring(
-  { engine, audit, bulk }: AdminExchange,
+  { engine, audit, bulk }: Sources,
   { service, from, to }: Extent,
 ): Promise<readonly RecordedEvent[]> {
   const { items } = await audit.list({ after: from, before: to + 1 }, { limit: ENTRIES_MAX });
@@ -102,3 +105,6 @@ function actionEvent({ at, name, action, target, detail, reason }: AuditEntry): 
   const text = reason === undefined ? change : `${change}. Reason: ${reason}`;
   return { at: Date.parse(at), kind: "action", text, ...(name === undefined ? {} : { by: name }) };
 }
+
+/** An event of an incident, with its time in epoch milliseconds. */
+export type RecordedEvent = Omit<IncidentEvent, "at"> & { readonly at: number };

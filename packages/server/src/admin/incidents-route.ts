@@ -1,4 +1,4 @@
-/** `GET /incidents` and `GET /incidents/{id}`, and `POST /incidents/{id}/acknowledge` and `unacknowledge`. */
+/** The routes that list and acknowledge incidents, and that send a test alert. */
 
 import {
   HoldfastError,
@@ -65,4 +65,19 @@ function incidentsOf(exchange: AdminExchange): NonNullable<AdminSettings["incide
   const { incidents } = exchange.settings;
   if (incidents !== undefined) return incidents;
   throw new HoldfastError("not-found", {}, { message: "This engine does not check for incidents" });
+}
+
+/** Responds with 200 even if a receiver fails. The body contains the result for each receiver. */
+export async function testAlerts(exchange: AdminExchange): Promise<AdminAnswer> {
+  readQuery(exchange);
+  const { engine, audit, operator, settings } = exchange;
+  const { receiver } = readFields(jsonOf(exchange), { receiver: text });
+  const { alerts } = settings;
+  if (alerts === undefined)
+    throw new HoldfastError("not-found", {}, { message: "Alerts are not configured on this engine" });
+  const names = alerts.select(receiver);
+  const entry = audit.entryOf(operator, { action: "test alerts", target: names.join(", ") });
+  await engine.propose({ kind: "keep-documents" }, [auditDocument(entry)]);
+  settings.onAction?.(changeAction(entry));
+  return { body: await alerts.test(names) };
 }

@@ -6,11 +6,10 @@
 import { HoldfastError, type AuditEntry, type KafkaProperties } from "@holdfast/protocol";
 
 import { auditDocument } from "../engine/audit-entry.ts";
-import { record, required, text } from "../http/json-request.ts";
+import { record, required, text, known } from "../http/json-request.ts";
 import type { Audit, Kafka } from "../kafka/kafka.ts";
 import { jsonOf, param, queryBoolean, type AdminAnswer, type AdminExchange } from "./exchange.ts";
 import { changeAction } from "./operator-actions.ts";
-import { known } from "./restate/request.ts";
 
 function kafkaOf({ settings }: AdminExchange): Kafka {
   if (settings.kafka !== undefined) return settings.kafka;

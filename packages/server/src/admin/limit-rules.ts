@@ -3,32 +3,16 @@
  * is shared with the Restate-compatible routes.
  */
 
-import { setImmediate } from "node:timers/promises";
-
-import {
-  HANDLERS_BUCKET,
-  NO_SCOPE,
-  ROOT_BUCKET,
-  ruleFor,
-  scopeBucketFor,
-  type BucketRow,
-  type LimitRule,
-  type Tables,
-} from "@holdfast/engine";
+import type { Tables } from "@holdfast/engine";
 import {
   HANDLER_RULE,
   HoldfastError,
   limitPatternOf,
-  ruleOptionsOf,
-  shownPattern,
-  type LimitRuleInfo,
   type LimitRuleOptions,
   type LimitRuleUse,
   type ResumeResponse,
 } from "@holdfast/protocol";
 
-import { iso } from "../base/shown-time.ts";
-import type { Procedure } from "../engine/engine-access.ts";
 import {
   ANY_VERSION,
   changeRules,
@@ -43,19 +27,9 @@ import { gather } from "../engine/partition-calls.ts";
 import { boolean, count, invalid, readFields, required, text, type Field } from "../http/json-request.ts";
 import { findHandler, findService } from "../ingress/addressing.ts";
 import { jsonOf, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
+import { RULE_USES, ruleInfo } from "./limit-rule-usage.ts";
 
-const PAUSES_SHOWN = 20;
 const VERSION_MAX = Number.MAX_SAFE_INTEGER;
-/** The number of buckets examined per event-loop tick. */
-const BUCKETS_PER_TURN = 10_000;
-
-/** `lanes` excludes the calls without a scope, which count as one scope however many partitions have them. */
-type Use = { lanes: number; running: number; waiting: number; hasUnscoped?: boolean };
-
-export const RULE_USES: Procedure<undefined, ReadonlyMap<string, Use>> = {
-  name: "rule-uses",
-  run: ({ tables }) => usesOf(tables),
-};
 
 export async function listLimitRules(exchange: AdminExchange): Promise<AdminAnswer> {
   readQuery(exchange);
@@ -179,74 +153,3 @@ export const description: Field<string> = (value, path) => {
   if (given.length <= DESCRIPTION_CHARACTERS_MAX) return given;
   throw invalid(`"${path}" is longer than ${DESCRIPTION_CHARACTERS_MAX} characters`, { field: path });
 };
-
-/** Returns the pauses for `/health`, which omits the field if there are none. `prefix` filters by pattern. */
-export function pausesIn({ limits }: Tables, prefix = ""): { readonly pauses?: readonly LimitRuleInfo[] } {
-  if (!limits.hasPauses) return {};
-  const paused = [...limits.rules.values()].filter(
-    (rule) => rule.concurrency === 0 && !rule.disabled && rule.pattern.startsWith(prefix),
-  );
-  return { pauses: paused.slice(0, PAUSES_SHOWN).map((rule) => ruleInfo(rule)) };
-}
-
-function ruleInfo(rule: LimitRule, warning?: string): LimitRuleInfo {
-  return {
-    pattern: rule.pattern,
-    ...(rule.pattern.startsWith(HANDLER_RULE) ? { handler: shownPattern(rule.pattern) } : {}),
-    ...ruleOptionsOf(rule),
-    ...(rule.afterPause === undefined
-      ? {}
-      : { afterPause: rule.afterPause && ruleOptionsOf(rule.afterPause) }),
-    ...(rule.description === "" ? {} : { description: rule.description }),
-    disabled: rule.disabled,
-    version: rule.version,
-    modifiedAt: iso(rule.modifiedAt),
-    ...(warning === undefined ? {} : { warning }),
-  };
-}
-
-/** Counts the running and waiting invocations in the buckets that each rule applies to, by pattern. */
-async function usesOf(tables: Tables): Promise<ReadonlyMap<string, Use>> {
-  const uses = new Map<string, Use>();
-  if (tables.limitRules.size === 0) return uses;
-  for (const top of [ROOT_BUCKET, HANDLERS_BUCKET]) {
-    const end = `${top}0`; // "0" follows "/", so this sorts after all bucket keys.
-    for (let from: string | undefined = `${top}/`; from !== undefined;) {
-      const page = tables.buckets.scan(from, end, BUCKETS_PER_TURN);
-      for (const [bucket, row] of page) addUse(uses, tables, bucket, row);
-      from = page.length < BUCKETS_PER_TURN ? undefined : `${page.at(-1)?.[0]}\u0000`;
-      if (from !== undefined) await setImmediate();
-    }
-  }
-  return uses;
-}
-
-function addUse(uses: Map<string, Use>, tables: Tables, bucket: string, row: Readonly<BucketRow>): void {
-  // Invocations that are queued behind a claim are in their handler's queue, but are blocked by a rule of their scope, so
-  // count them for that rule. The claim itself is already counted in the scope's bucket.
-  const parked = row.isParked ? scopeBucketFor(bucket) : undefined;
-  const limits = ["concurrency", "rate"] as const;
-  for (const rule of new Set(limits.map((limit) => ruleFor(tables.limitRules, parked ?? bucket, limit)))) {
-    if (rule === undefined || row.running + row.waiting === 0) continue;
-    const use = uses.get(rule.pattern) ?? { lanes: 0, running: 0, waiting: 0 };
-    const isOfHandler = rule.pattern.startsWith(HANDLER_RULE);
-    const scopes = isOfHandler ? scopesIn(tables, bucket, row) : undefined;
-    if (scopes?.delete(NO_SCOPE) === true) use.hasUnscoped = true;
-    use.lanes += parked === undefined ? (scopes?.size ?? 1) : 0;
-    use.running += row.running;
-    use.waiting += parked === undefined ? row.waiting : row.waiting - 1;
-    uses.set(rule.pattern, use);
-  }
-}
-
-/**
- * Returns the scopes that are scheduled round-robin in a handler's bucket, or in the buckets of a service's
- * handlers.
- */
-function scopesIn(tables: Tables, bucket: string, { turns }: Readonly<BucketRow>): Set<string> {
-  const isOfService = bucket.lastIndexOf("/") === HANDLERS_BUCKET.length;
-  const scopes = isOfService
-    ? [...turns].flatMap((handler) => [...(tables.buckets.get(`${bucket}/${handler}`)?.turns ?? [])])
-    : [...turns];
-  return new Set(scopes.filter((scope) => scope !== ""));
-}

@@ -1,20 +1,9 @@
-/** Identifies the sender of an admin API request by its token, if the server has tokens, and reads the stated reason. */
+/** Identifies an operator by a token, if the server has tokens. */
 
 import { hash } from "node:crypto";
 
-import {
-  HoldfastError,
-  isRole,
-  REASON_HEADER,
-  REASON_LENGTH_MAX,
-  ROLES,
-  type Identity,
-  type Role,
-} from "@holdfast/protocol";
+import { HoldfastError, isRole, ROLES, type Identity, type Role } from "@holdfast/protocol";
 
-import { decodeUtf8 } from "../base/strict-json.ts";
-import type { HttpRequest } from "../http/exchange.ts";
-import { invalid } from "../http/json-request.ts";
 import { readTokenLine, tokenMatching, type StaticToken } from "../ingress/auth/static-tokens.ts";
 
 export type Operator = Identity & {
@@ -58,20 +47,4 @@ export function identifier(
     const { name, role } = found;
     return name === "" ? { role } : { name, role };
   };
-}
-
-export function addressOf({ socket, forwarded }: HttpRequest): Pick<Operator, "from"> {
-  const from = forwarded === undefined ? socket.remoteAddress : forwarded.client;
-  return from === undefined ? {} : { from };
-}
-
-/** Throws `request-invalid` for a reason that cannot be stored. */
-export function reasonOf({ headers }: HttpRequest): Pick<Operator, "reason"> {
-  const given = headers[REASON_HEADER];
-  if (given === undefined) return {};
-  const reason = decodeUtf8(Buffer.from(String(given), "latin1"))?.trim();
-  if (reason === undefined) throw invalid(`the header ${REASON_HEADER} is not valid UTF-8`);
-  if (reason.length > REASON_LENGTH_MAX)
-    throw invalid(`the header ${REASON_HEADER} is longer than ${REASON_LENGTH_MAX} characters`);
-  return reason === "" ? {} : { reason };
 }

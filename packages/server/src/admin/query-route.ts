@@ -2,7 +2,7 @@
 
 import { HoldfastError, roundedInteger } from "@holdfast/protocol";
 
-import type { EngineAccess } from "../engine/engine-access.ts";
+import type { EngineAccess, PartitionCalls, Procedure } from "../engine/engine-access.ts";
 import { invalid, list, readFields, rejectOversized, required, text } from "../http/json-request.ts";
 import { sendBytes } from "../http/response.ts";
 import { ARROW_STREAM_TYPE } from "../query/arrow/arrow-stream.ts";
@@ -11,11 +11,11 @@ import {
   type QueryFailure,
   type QueryFormat,
   type QueryParameter,
+  type QueryTask,
 } from "../query/query-task.ts";
 import { STATEMENT_LENGTH_MAX } from "../query/statement.ts";
 import type { AdminSettings } from "./admin-settings.ts";
 import { jsonOf, readQuery, type AdminExchange } from "./exchange.ts";
-import { rowsOfOthers, type RowsRequest } from "./partitions/query-rows.ts";
 import { seesPayloads } from "./payloads.ts";
 
 const JSON_TYPE = "application/json";
@@ -143,4 +143,28 @@ function refusalError(failure: QueryFailure): HoldfastError {
     case "failed":
       return new HoldfastError("query-failed", { reason: failure.message.split("\n")[0] });
   }
+}
+
+export type RowsRequest = Pick<QueryTask, "sql" | "parameters" | "hidesPayloads"> & { readonly now: number };
+
+/** Without a request, the procedure only shows that the partition is available. */
+export const QUERY_ROWS: Procedure<RowsRequest | undefined, readonly Uint8Array[]> = { name: "query-rows" };
+
+/** How long a query waits for a partition that is unavailable, in ms. */
+const AVAILABLE_MS = 3_000;
+
+/** Fails if any partition fails. */
+export async function rowsOfOthers(
+  partitions: PartitionCalls,
+  request: RowsRequest,
+  timeMs: number,
+): Promise<Uint8Array[]> {
+  const { count, partition: own } = partitions.placement;
+  const others = Array.from({ length: count }, (_, each) => each).filter((each) => each !== own);
+  const rows = others.map(async (partition) => {
+    await partitions.call(partition, QUERY_ROWS, undefined, { timeoutMs: AVAILABLE_MS });
+    // The timeout applies once to the partition's checkpoint, and once to its query.
+    return await partitions.call(partition, QUERY_ROWS, request, { timeoutMs: 2 * timeMs + AVAILABLE_MS });
+  });
+  return (await Promise.all(rows)).flat();
 }

@@ -18,6 +18,7 @@ import { refusalOf } from "../ingress/outcome.ts";
 import { requireScope } from "../ingress/scopes.ts";
 import { param, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
 import { checkLargeNumbers } from "./large-numbers.ts";
+import { keyInfo } from "./object-search.ts";
 import { mergePages } from "./partitions/merge-runs.ts";
 import { hiddenValue, seesPayloads } from "./payloads.ts";
 
@@ -209,18 +210,6 @@ export function requireState(exchange: AdminExchange, service: string): void {
 
 function stateRow(exchange: AdminExchange, address: Address): Readonly<ObjectRow> | undefined {
   return exchange.engine.tables.objects.get(objectKeyOf(address));
-}
-
-export function keyInfo(key: string, row: Readonly<ObjectRow>): StateKeyInfo {
-  return {
-    key,
-    version: row.stateVersion,
-    entries: row.state.size,
-    bytes: row.stateBytes,
-    ...(row.lists === undefined ? {} : { lists: row.lists.size }),
-    ...(row.holder === undefined ? {} : { lockedBy: row.holder }),
-    queued: row.inboxLength,
-  };
 }
 
 /**

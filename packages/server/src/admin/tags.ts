@@ -1,20 +1,13 @@
 /** The `/tags` routes, which show where the tags on new invocations come from, and manage operator-defined tag paths. */
 
-import type { Tables } from "@holdfast/engine";
-import {
-  formatJsonPath,
-  HoldfastError,
-  JSON_PATH_RULE,
-  parseJsonPath,
-  shortText,
-  type TagInfo,
-} from "@holdfast/protocol";
+import { formatJsonPath, HoldfastError, JSON_PATH_RULE, parseJsonPath, shortText } from "@holdfast/protocol";
 
 import { invalid, readFields, record, required, text } from "../http/json-request.ts";
 import { findHandler, findService } from "../ingress/addressing.ts";
 import { refusalOf } from "../ingress/outcome.ts";
 import { jsonOf, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
-import { tagName } from "./tag-name.ts";
+import { tagName } from "./invocations/invocation-search.ts";
+import { tagInfos } from "./search/tags.ts";
 
 const SHOWN_LENGTH = 100;
 
@@ -65,20 +58,4 @@ async function change(
   const outcome = await engine.propose({ kind: "set-tag-paths", service, handler, paths });
   if (!outcome.ok) throw refusalOf(outcome, { service });
   return { body: { items: tagInfos(engine.tables, service) } };
-}
-
-export function tagInfos(tables: Tables, only?: string): readonly TagInfo[] {
-  const infos = tables.tagPaths.map((each): TagInfo => ({ ...each, setBy: "operator" }));
-  for (const [service, { handlers, tagSources }] of tables.services) {
-    for (const [handler, { ofOperators }] of tagSources) {
-      for (const [name, path] of Object.entries(handlers.get(handler)?.tags ?? {})) {
-        if (ofOperators.has(name)) continue;
-        infos.push({ service, handler, name, ...(path === null ? {} : { path }), setBy: "handler" });
-      }
-    }
-  }
-  const placeOf = ({ service, handler = "", name }: TagInfo): string => `${service} ${handler} ${name}`;
-  return infos
-    .filter(({ service }) => service === (only ?? service))
-    .toSorted((a, b) => (placeOf(a) < placeOf(b) ? -1 : 1));
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { object, service, TerminalError } from "@holdfast/sdk";
 
-import { longestQueuesOf } from "../admin/objects.ts";
+import { longestQueuesOf } from "../admin/object-search.ts";
 import { createTestEngine } from "../embedded/test-engine.ts";
 import { EngineHistory } from "./engine-history.ts";
 import { History } from "./history.ts";

@@ -202,3 +202,10 @@ function unknownField(path: string, name: string, known: readonly string[]): Hol
 function join(path: string, name: string): string {
   return path === "" ? name : `${path}.${name}`;
 }
+
+/** Reads only the fields in `shape` from an object, and ignores the rest. */
+export function known<Shape extends Readonly<Record<string, Field<unknown>>>>(
+  shape: Shape,
+): Field<FieldsOf<Shape>> {
+  return (value, path) => readFields(onlyKnown(value, shape), shape, path);
+}

@@ -11,7 +11,7 @@ import {
   type IncidentReport,
 } from "@holdfast/protocol";
 
-import type { RecordedEvent } from "../admin/admin-settings.ts";
+import type { RecordedEvent } from "../admin/incident-timeline.ts";
 import type { Alerts } from "../alerts/alerts.ts";
 import type { Clock } from "../base/clock.ts";
 import { iso } from "../base/shown-time.ts";

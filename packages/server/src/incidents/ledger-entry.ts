@@ -8,7 +8,7 @@ import {
   type IncidentSeverity,
 } from "@holdfast/protocol";
 
-import type { RecordedEvent } from "../admin/admin-settings.ts";
+import type { RecordedEvent } from "../admin/incident-timeline.ts";
 import { shape, StoredDocument } from "../base/stored-document.ts";
 import { FINE_MS } from "../history/history.ts";
 import type { DetectorState, Finding, MissedRange } from "./finding.ts";

@@ -23,7 +23,7 @@ import {
   type IncidentKind,
 } from "@holdfast/protocol";
 
-import type { RecordedEvent } from "../admin/admin-settings.ts";
+import type { RecordedEvent } from "../admin/incident-timeline.ts";
 import { iso } from "../base/shown-time.ts";
 import { documentsUnder } from "../engine/documents.ts";
 import { exactFailureStart, mergeFindings, rank, worstFirst, type Finding, type Known } from "./finding.ts";

@@ -15,7 +15,7 @@ import {
 } from "@holdfast/protocol";
 
 import { blockedByHolder } from "../admin/invocations/blocking-chain.ts";
-import { firstInQueue, storedQueues } from "../admin/objects.ts";
+import { firstInQueue, storedQueues } from "../admin/object-search.ts";
 import { cancelAction, describeAction, openAction, optionWords } from "./actions.ts";
 import { pageOf, short, type Finding } from "./finding.ts";
 import { tagsOf, whose, type Survey } from "./survey.ts";

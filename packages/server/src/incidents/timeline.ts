@@ -2,7 +2,7 @@
 
 import { closureText, type Incident, type IncidentKind, type IncidentSeverity } from "@holdfast/protocol";
 
-import type { RecordedEvent } from "../admin/admin-settings.ts";
+import type { RecordedEvent } from "../admin/incident-timeline.ts";
 import type { Alert } from "../alerts/alert.ts";
 import { FINE_MS } from "../history/history.ts";
 import { firstFailureOf, type Acknowledgement, type Entry } from "./ledger-entry.ts";

@@ -2,14 +2,13 @@
 
 import { addAbortListener } from "node:events";
 
-import { HOUR, withShownAddresses } from "@holdfast/protocol";
-import type { ConfigEntryInfo, VersionInfo } from "@holdfast/protocol";
+import { HOUR, withShownAddresses, type ConfigEntryInfo, type VersionInfo } from "@holdfast/protocol";
 import type { CheckpointStore } from "@holdfast/storage";
 
 import packageJson from "../../package.json" with { type: "json" };
 import type { AdminSettings } from "../admin/admin-settings.ts";
 import { createAdmin } from "../admin/admin.ts";
-import { longestQueuesOf } from "../admin/objects.ts";
+import { longestQueuesOf } from "../admin/object-search.ts";
 import { readAdminTokens } from "../admin/operators.ts";
 import { VersionWatch } from "../admin/versions/version-watch.ts";
 import { measureWebhookQueue } from "../admin/webhook-queue-health.ts";

@@ -14,7 +14,6 @@ import type { AuditLog } from "../audit/audit-log.ts";
 import { orderDetail } from "../audit/audit-words.ts";
 import { bulkAction, changeAction, type OperatorAction } from "../operator-actions.ts";
 import type { Operator } from "../operators.ts";
-import { namedSteps, requireMatches } from "./bulk-choices.ts";
 import {
   filterText,
   forgottenJob,
@@ -32,10 +31,16 @@ import {
   type Steps,
 } from "./bulk-job.ts";
 import { graphFor, planBulk, restartOf } from "./bulk-plan.ts";
-import { mostFrequent, notePreview, noteRestart, noteResults, SHOWN_MAX } from "./bulk-progress.ts";
-import { ENDINGS, type SliceOptions } from "./bulk-steps.ts";
+import {
+  mostFrequent,
+  notePreview,
+  noteRestart,
+  noteResults,
+  SHOWN_MAX,
+  StepTally,
+} from "./bulk-progress.ts";
+import { namedSteps, requireMatches, ENDINGS, type SliceOptions } from "./bulk-steps.ts";
 import { PartitionedJob } from "./partitioned-job.ts";
-import { StepTally } from "./step-tally.ts";
 
 /** The number of records proposed at a time. */
 const SLICE = 50;

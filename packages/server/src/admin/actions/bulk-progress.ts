@@ -1,11 +1,16 @@
 /** Adds the results for single invocations to the progress of a bulk action. */
 
-import { groupQuestions, HoldfastError, restartQuestionsOf } from "@holdfast/protocol";
+import {
+  groupQuestions,
+  HoldfastError,
+  restartQuestionsOf,
+  type RestartPlan,
+  type RestartStepCount,
+} from "@holdfast/protocol";
 
 import { LISTED_LENGTH_MAX, listed } from "../../base/shown-length.ts";
 import type { Job, Progress } from "./bulk-job.ts";
 import type { StepResult } from "./bulk-steps.ts";
-import type { StepTally } from "./step-tally.ts";
 
 export const SHOWN_MAX = 100;
 
@@ -119,4 +124,32 @@ function noteQuestions(job: Job, error: HoldfastError): void {
 /** Returns true for errors that would also occur for all remaining invocations. */
 function isServersFault(error: HoldfastError): boolean {
   return error.status >= 500 || error.code === "overloaded";
+}
+
+const NAMES_MAX = 100;
+
+/** Aggregates the plans of many restarts by step name. */
+export class StepTally {
+  readonly #steps = new Map<string, { -readonly [Name in keyof RestartStepCount]: RestartStepCount[Name] }>();
+
+  get steps(): readonly RestartStepCount[] {
+    return [...this.#steps.values()];
+  }
+
+  add(plan: RestartPlan): void {
+    const all = (["kept", "again"] as const).flatMap((fate) => plan[fate].map((step) => ({ ...step, fate })));
+    for (const { type, name: own, detail, choiceName, fate, succeeded, sameKey } of all.toSorted(
+      (a, b) => a.commandIndex - b.commandIndex,
+    )) {
+      // Use the detail as the name only for calls. The detail of a wait contains its time, which differs between
+      // invocations.
+      const name = own ?? (type === "Call" || type === "OneWayCall" ? detail : undefined) ?? type;
+      const counted = this.#steps.get(name) ?? { name, kept: 0, again: 0, sameKey: 0 };
+      if (this.#steps.size < NAMES_MAX) this.#steps.set(name, counted);
+      counted[fate] += 1;
+      if (choiceName !== undefined) counted.choiceName ??= choiceName;
+      if (fate === "again" && !succeeded) counted.failed = (counted.failed ?? 0) + 1;
+      if (sameKey === true) counted.sameKey += 1;
+    }
+  }
 }

@@ -14,6 +14,7 @@ import {
   type RestartQuestion,
 } from "@holdfast/protocol";
 
+import { listed } from "../../base/shown-length.ts";
 import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
 import { auditLink, readLink } from "../audit/audit-links.ts";
 import {
@@ -22,9 +23,8 @@ import {
   type Match,
   type ReadFilter,
 } from "../invocations/invocation-search.ts";
-import { previewRestart, performRestart } from "../restart/perform-restart.ts";
+import { previewRestart, performRestart, checkRestart } from "../restart/perform-restart.ts";
 import type { ActionRequest, Verdicts } from "./action-request.ts";
-import { namedSteps, withOwnChoices } from "./bulk-choices.ts";
 import { restartOf } from "./bulk-plan.ts";
 import { performAction, previewAction } from "./invocation-actions.ts";
 import { judgeMoves } from "./judge-moves.ts";
@@ -218,4 +218,42 @@ function rowOf({ tables }: EngineAccess, id: string): Readonly<Invocation> {
   // The invocation has completed since the search, and was not retained.
   if (row === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
   return row;
+}
+
+export function namedSteps({
+  keep = [],
+  rerun = [],
+  repeatSteps = [],
+}: ActionRequest): ReadonlyArray<string | number> {
+  return [...keep, ...rerun, ...repeatSteps];
+}
+
+/** Removes the names that match nothing in this invocation or its callees. Throws if the restart would be rejected. */
+export async function withOwnChoices(
+  engine: EngineAccess,
+  id: string,
+  request: ActionRequest,
+): Promise<ActionRequest> {
+  if (namedSteps(request).length === 0) return request;
+  const { unused } = await checkRestart(engine, id, { ...request, dryRun: false });
+  const { keep = [], rerun = [], repeatSteps = [] } = request;
+  const isUsed = (step: string | number): boolean => !unused.has(step);
+  return {
+    ...request,
+    keep: keep.filter(isUsed),
+    rerun: rerun.filter(isUsed),
+    repeatSteps: repeatSteps.filter(isUsed),
+  };
+}
+
+/** Throws if there is an unmatched name, because a misspelled name would leave its step to the default or to `others`. */
+export function requireMatches([name]: ReadonlySet<string | number>): void {
+  if (name === undefined) return;
+  throw new HoldfastError(
+    "restart-point-invalid",
+    {},
+    {
+      message: `Nothing was restarted, because a choice names ${listed(JSON.stringify(name))}, but no invocation that is ready to restart has such a step or question. To repeat a successful step, use --repeat-step`,
+    },
+  );
 }

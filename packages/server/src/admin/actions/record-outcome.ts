@@ -7,18 +7,13 @@ import {
   type Tables,
   type Work,
 } from "@holdfast/engine";
-import {
-  HoldfastError,
-  KNOWN_OUTCOMES,
-  MessageType,
-  type KnownOutcome,
-  type Result,
-} from "@holdfast/protocol";
+import { HoldfastError, MessageType, type Result } from "@holdfast/protocol";
 
 import { listed } from "../../base/shown-length.ts";
 import { encodedValueOf } from "../../bodies/json-inspection.ts";
 import { required } from "../../http/json-request.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
+import { recordableOutcomes } from "../invocations/journal-outcomes.ts";
 import { checkLargeNumbers } from "../large-numbers.ts";
 import { readHistory } from "../restart/history.ts";
 import type { Step } from "../restart/step.ts";
@@ -51,12 +46,6 @@ export function* prepareRecordOutcome(
     record: { kind: "record-outcome", id, command: step.index, outcome, result },
     reason: `the outcome of ${namesOf([step])} is ${outcome}`,
   };
-}
-
-export function recordableOutcomes({ command, role }: Step): readonly KnownOutcome[] {
-  if (command.type === MessageType.Call || command.type === MessageType.OneWayCall) return ["undone"];
-  if (role === undefined || role === "clock" || role === "ticket" || role === "undo-ticket") return [];
-  return role === "undo" ? ["no-effect", "done"] : KNOWN_OUTCOMES;
 }
 
 function findStep(steps: readonly Step[], wanted: string | number): Step {

@@ -1,25 +1,37 @@
-/** `POST /check`: checks in-flight invocations against a deployment, or against the code at an address. */
+/**
+ * The routes that check in-flight invocations and triggers against new code. `POST /journals` exports the journals for a check
+ * outside the server. It is a POST because it writes an audit entry.
+ */
+
+import { ServerResponse } from "node:http";
+import { Readable } from "node:stream";
+import { pipeline } from "node:stream/promises";
 
 import { deploymentAt, type DeploymentRow } from "@holdfast/engine";
-import type { CheckReport } from "@holdfast/protocol";
+import {
+  isEventQuery,
+  type EventQuery,
+  type JournalsOptions,
+  HoldfastError,
+  type CheckTriggersResponse,
+  type EndpointManifest,
+} from "@holdfast/protocol";
 
 import type { Code, EngineAccess } from "../../engine/engine-access.ts";
-import { runEverywhere, type Job } from "../../engine/partition-jobs.ts";
-import { invalid, readFields, record, text } from "../../http/json-request.ts";
-import { noteReading } from "../audit/noted-reading.ts";
+import { runEverywhere } from "../../engine/partition-jobs.ts";
+import { invalid, readFields, record, text, boolean, list, required } from "../../http/json-request.ts";
+import { checkManifest } from "../../invoker/manifest-check.ts";
 import { requireDeployment } from "../deployments/deployment-lookup.ts";
 import { deploymentUse } from "../deployments/deployment-use.ts";
-import { readUrl, requireHeaders } from "../deployments/deployments.ts";
-import { jsonOf, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
+import { readUrl, requireHeaders } from "../deployments/registration.ts";
+import { noteReading, jsonOf, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
 import { resolveFilter } from "../invocations/invocation-lookup.ts";
 import { readFilter } from "../invocations/invocation-search.ts";
-import { checkInvocations, type CheckOptions } from "./check.ts";
+import { compareTriggers } from "../triggers/compare.ts";
+import { declaredRenames, renamedRuleWarnings } from "../triggers/renamed-rules.ts";
+import { CHECK } from "./check.ts";
+import { bodyOf } from "./journal-export.ts";
 import { mergeReports } from "./merge-reports.ts";
-
-export const CHECK: Job<{ readonly code: Code; readonly options: CheckOptions }, CheckReport> = {
-  job: "check",
-  run: (engine, { code, options }, isStopped) => checkInvocations(engine, code, { ...options, isStopped }),
-};
 
 export async function checkCode(exchange: AdminExchange): Promise<AdminAnswer> {
   const { engine, res } = exchange;
@@ -60,4 +72,54 @@ async function codeAt(
   const isLambda = known?.manifest.restate?.lambda !== undefined;
   const manifest = await engine.discover(url, headers, { isLambda });
   return { id: known?.id ?? engine.deploymentId(), url, headers, manifest };
+}
+
+export async function sendJournals(exchange: AdminExchange): Promise<undefined> {
+  const { engine, res } = exchange;
+  readQuery(exchange);
+  const shape = {
+    filter: readFilter,
+    lookAhead: boolean,
+    baselines: boolean,
+    schedules: list(text),
+    events: eventQueries,
+  };
+  const { filter: given = {}, ...options } = readFields(jsonOf(exchange), shape);
+  // After the headers, an unavailable partition can be reported only by closing the connection.
+  (await deploymentUse(engine)).whole();
+  const filter = await resolveFilter(engine, given);
+  if (!(res instanceof ServerResponse)) throw new Error("Exporting journals requires a streaming response");
+  noteReading(exchange, "export journals", "in-flight invocations");
+  res.writeHead(200, { "content-type": "application/x-ndjson", "cache-control": "no-store" });
+  try {
+    await pipeline(Readable.from(bodyOf(engine, filter, options), { highWaterMark: 1 }), res);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ERR_STREAM_PREMATURE_CLOSE") throw error;
+  }
+}
+
+function eventQueries(value: unknown, path: string): NonNullable<JournalsOptions["events"]> {
+  const query = (given: unknown, at: string): EventQuery => {
+    if (isEventQuery(given)) return given;
+    throw invalid(`${at} must have the strings event, key and scope, and the numbers after and lookBackMs`);
+  };
+  return Object.fromEntries(record(list(query))(value, path));
+}
+
+export async function checkTriggers(exchange: AdminExchange): Promise<AdminAnswer> {
+  readQuery(exchange);
+  const { manifest } = readFields(jsonOf(exchange), { manifest: readManifest });
+  const { services } = required(manifest, "manifest");
+  const triggers = await compareTriggers(exchange.engine, { services });
+  const warnings = renamedRuleWarnings(exchange.engine.tables, services.flatMap(declaredRenames));
+  const body: CheckTriggersResponse = { triggers, ...(warnings.length > 0 && { warnings }) };
+  return { body };
+}
+
+function readManifest(value: unknown): EndpointManifest {
+  try {
+    return checkManifest("The checked code", value);
+  } catch (error) {
+    throw error instanceof HoldfastError ? invalid(error.message, { field: "manifest" }) : error;
+  }
 }

@@ -14,6 +14,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { Code, EngineAccess } from "../../engine/engine-access.ts";
+import type { Job } from "../../engine/partition-jobs.ts";
 import type { Trials } from "../../invoker/trials.ts";
 import { eachMatch, type ReadFilter } from "../invocations/invocation-search.ts";
 import { Baselines } from "./baselines.ts";
@@ -205,3 +206,8 @@ export async function* openInvocations(
     }
   }
 }
+
+export const CHECK: Job<{ readonly code: Code; readonly options: CheckOptions }, CheckReport> = {
+  job: "check",
+  run: (engine, { code, options }, isStopped) => checkInvocations(engine, code, { ...options, isStopped }),
+};

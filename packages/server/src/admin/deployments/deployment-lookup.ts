@@ -1,7 +1,11 @@
 /** Finds deployments: all of them, or one by its id or a prefix of it. */
 
-import type { DeploymentRow, Invocation, Tables } from "@holdfast/engine";
+import type { DeploymentRow, Invocation, Tables, Outcome } from "@holdfast/engine";
 import { HoldfastError, type ServiceManifest } from "@holdfast/protocol";
+
+import { releasesOf, type ReleaseSource, type ServiceReleases } from "../../history/releases.ts";
+import { findService } from "../../ingress/addressing.ts";
+import { refusalOf } from "../../ingress/outcome.ts";
 
 const ID_PREFIX = /^dp_1[0-9A-Za-z]{0,22}$/;
 
@@ -51,4 +55,24 @@ export function deploymentFor(tables: Tables, row: Readonly<Invocation>, wanted:
 /** Returns the names of the handlers with `versioning: "newest"`. */
 export function takingOver({ handlers, versioning: ofService }: ServiceManifest): readonly string[] {
   return handlers.filter(({ versioning = ofService }) => versioning === "newest").map(({ name }) => name);
+}
+
+export function requireReleases(engine: ReleaseSource, name: string): ServiceReleases {
+  const service = findService(engine.tables, name).manifest.name;
+  const history = releasesOf(engine, service);
+  if (history === undefined) throw new HoldfastError("service-not-found", { service });
+  return history;
+}
+
+/**
+ * Returns the error for a rejected rollback or activation. It replaces the usual hint, which suggests a forced registration,
+ * because that would mark the release as overwritten.
+ */
+export function switchRefusal(
+  outcome: Outcome & { readonly ok: false },
+  details: Readonly<Record<string, unknown>>,
+): HoldfastError {
+  if (outcome.code !== "breaking-change") return refusalOf(outcome, details);
+  const hint = "Nothing was changed. To accept these changes, repeat the command with --breaking.";
+  return new HoldfastError(outcome.code, details, { message: outcome.message, hint });
 }

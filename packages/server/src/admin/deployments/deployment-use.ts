@@ -7,7 +7,6 @@ import type { InvocationCount } from "@holdfast/storage";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { type Job, tryJob } from "../../engine/partition-jobs.ts";
 import type { ReleaseSource } from "../../history/releases.ts";
-import type { AdminSettings } from "../admin-settings.ts";
 import { returningNameProblem } from "../triggers/returning-names.ts";
 import { allDeployments } from "./deployment-lookup.ts";
 
@@ -23,14 +22,14 @@ export const USE: Job<boolean, PartitionUse> = { job: "deployment-use" };
 
 export async function ownUse(
   engine: EngineAccess,
-  { versions }: AdminSettings,
+  away: ReadonlySet<string> | undefined,
   withReleases: boolean,
 ): Promise<PartitionUse> {
   const { tables, store } = engine;
   const services = withReleases ? [...tables.services.keys()] : [];
   const use = {
     live: new Map(allDeployments(tables).map(({ id, live }) => [id, live])),
-    away: versions?.away() ?? new Set<string>(),
+    away: away ?? new Set<string>(),
     releases: new Map(services.map((name) => [name, releaseHistory(tables, name)?.releases ?? []])),
     groups: withReleases ? store.countInvocations() : [],
   };

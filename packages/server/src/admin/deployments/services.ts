@@ -10,14 +10,17 @@ import {
   type HandlerInfo,
   type HandlerManifest,
   type ServiceInfo,
+  releaseId,
+  type ReleaseHistory,
 } from "@holdfast/protocol";
 
+import { iso } from "../../base/shown-time.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { findService } from "../../ingress/addressing.ts";
 import { param, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
 import { acceptsLargeNumbers } from "../large-numbers.ts";
 import { restateService } from "../restate/service-view.ts";
-import { allDeployments, takingOver } from "./deployment-lookup.ts";
+import { allDeployments, takingOver, requireReleases } from "./deployment-lookup.ts";
 import { deploymentUse, type DeploymentUse } from "./deployment-use.ts";
 
 export async function listServices(exchange: AdminExchange): Promise<AdminAnswer> {
@@ -105,4 +108,18 @@ function handlerInfo(engine: EngineAccess, row: ServiceRow, handler: HandlerMani
 function durationsOf({ kind }: HandlerManifest, settings: HandlerSettings): HandlerDurations {
   const applying = DURATIONS.filter(({ isOfWorkflows }) => isOfWorkflows !== true || kind === "run");
   return Object.fromEntries(applying.map(({ field }) => [field, settings[field]])) as HandlerDurations;
+}
+
+export async function listReleases(exchange: AdminExchange): Promise<AdminAnswer> {
+  readQuery(exchange);
+  const use = (await deploymentUse(exchange.engine, true)).whole();
+  const { service, releases, changes } = requireReleases(use, param(exchange, "service"));
+  const body: ReleaseHistory = {
+    service,
+    releases: releases.map(({ info }) => info).toReversed(),
+    changes: changes
+      .map(({ at, release, cause }) => ({ at: iso(at), release: releaseId(release), cause }))
+      .toReversed(),
+  };
+  return { body };
 }

@@ -4,41 +4,17 @@
  */
 
 import type { Invocation, Tables } from "@holdfast/engine";
-import {
-  HoldfastError,
-  type DecisionInfo,
-  type InvocationDetail,
-  type OpenDecision,
-} from "@holdfast/protocol";
+import type { DecisionInfo, InvocationDetail, OpenDecision } from "@holdfast/protocol";
 import type { InvocationPlace } from "@holdfast/storage";
 
 import { LISTED_LENGTH_MAX } from "../../base/shown-length.ts";
 import type { Procedure } from "../../engine/engine-access.ts";
-import { askAll } from "../../engine/partition-calls.ts";
 import { waitingFor, type WaitContext } from "../../engine/waiting-for.ts";
-import { pathNotFound } from "../../http/request-path.ts";
-import { completeAwakeable, requireAwakeable } from "../../ingress/awakeables.ts";
-import { param, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
 import type { Run } from "../partitions/merge-runs.ts";
-import { findRun, pageOf, type PageRequest } from "./invocation-search.ts";
+import { findRun, type PageRequest } from "./invocation-search.ts";
 import { summaryOf } from "./invocation-view.ts";
 
-const PAGE_DEFAULT = 50;
-const PAGE_MAX = 1_000;
 const WAITS_MAX = 5;
-
-/** A page contains the decisions of up to `limit` invocations. */
-export async function listDecisions(exchange: AdminExchange): Promise<AdminAnswer> {
-  const { engine } = exchange;
-  const { limit, cursor, service } = readQuery(exchange, "limit", "cursor", "service");
-  const request: PageRequest = {
-    filter: { reason: ["decision"], ...(service === undefined ? {} : { service }) },
-    order: "oldest",
-    limit: Math.max(1, queryCount(limit, "limit", PAGE_DEFAULT, PAGE_MAX)),
-    cursor,
-  };
-  return { body: pageOf(await askAll(engine, DECISIONS, request), request) };
-}
 
 export const DECISIONS: Procedure<PageRequest, Run<InvocationPlace, OpenDecision>> = {
   name: "admin.decisions",
@@ -92,20 +68,4 @@ function promisesOf(
     pinned?.manifest.services.find(({ name }) => name === service) ?? tables.service(service)?.manifest;
   const promises = manifest?.handlers.find(({ kind }) => kind === "run")?.promises;
   return promises === undefined ? undefined : new Map(Object.entries(promises));
-}
-
-export async function settleAwakeable(exchange: AdminExchange): Promise<undefined> {
-  const { engine, settings, onDefect, req, res, body } = exchange;
-  const [text, verb] = [param(exchange, "id"), param(exchange, "verb")];
-  if (verb !== "resolve" && verb !== "reject") throw pathNotFound(["awakeables", text, verb]);
-  const id = requireAwakeable(text);
-  if (engine.tables.invocations.get(id.invocationId) === undefined)
-    throw new HoldfastError("invocation-not-found", { invocationId: id.invocationId });
-  await completeAwakeable(
-    { engine, settings, source: "admin", onDefect },
-    req,
-    res,
-    { text, id, verb },
-    body,
-  );
 }

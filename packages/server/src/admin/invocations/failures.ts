@@ -1,8 +1,7 @@
-/** `GET /invocations/failures` */
+/** Groups the failures of a period, and finds the release that introduced each group. */
 
 import { releaseHistory, releaseOn, type StoredRelease, type Tables } from "@holdfast/engine";
 import {
-  DAY,
   withoutValues,
   type EndpointManifest,
   type FailureGroupInfo,
@@ -17,12 +16,9 @@ import {
 } from "@holdfast/storage";
 
 import { iso } from "../../base/shown-time.ts";
-import type { Procedure } from "../../engine/engine-access.ts";
+import type { Procedure, EngineAccess } from "../../engine/engine-access.ts";
 import { askAll } from "../../engine/partition-calls.ts";
-import { instant, invalid } from "../../http/json-request.ts";
-import { readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
 import { bringUpToDate } from "./invocation-counts.ts";
-import { readQueryTags } from "./invocation-search.ts";
 
 const PARTS = 24;
 /**
@@ -46,18 +42,13 @@ export const FAILURES: Procedure<FailureQuery, OwnFailures> = {
   }),
 };
 
-export async function getFailures(exchange: AdminExchange): Promise<AdminAnswer> {
-  const { engine } = exchange;
-  const query = readQuery(exchange, "after", "until", "service", "handler", "tags");
-  const until = query.until === undefined ? engine.now() : instant(query.until, "until");
-  const after = query.after === undefined ? until - DAY : instant(query.after, "after");
-  if (after >= until) throw invalid('"after" must be before "until"', { field: "after" });
+export async function failureReport(
+  engine: EngineAccess,
+  query: Omit<FailureQuery, "parts" | "limit">,
+): Promise<FailureReport> {
+  const { after, until } = query;
   const all = await askAll(engine, FAILURES, {
-    ...(query.service === undefined ? {} : { service: query.service }),
-    ...(query.handler === undefined ? {} : { handler: query.handler }),
-    ...readQueryTags(query.tags),
-    after,
-    until,
+    ...query,
     parts: PARTS,
     limit: LOOKED_MAX,
     ...(engine.partitions === undefined ? {} : { isWhole: true }),
@@ -71,7 +62,7 @@ export async function getFailures(exchange: AdminExchange): Promise<AdminAnswer>
     all.flatMap(({ counts }) => counts),
   );
   const last = latestRelease(engine.tables);
-  const body: FailureReport = {
+  return {
     after: iso(after),
     until: iso(until),
     // Do not attribute a failure to a release when filtering by tag. A subset, such as one customer's failures, does not
@@ -83,7 +74,6 @@ export async function getFailures(exchange: AdminExchange): Promise<AdminAnswer>
     ...(found.completeFrom > after ? { completeSince: iso(found.completeFrom) } : {}),
     ...(all.every(({ isUpToDate }) => isUpToDate) ? {} : { isOld: true }),
   };
-  return { body };
 }
 
 /** Returns the newest release of any service, or undefined if there has been only one registration. */

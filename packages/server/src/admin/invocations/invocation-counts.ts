@@ -1,4 +1,4 @@
-/** `GET /invocations/count` */
+/** Counts the invocations that match a filter, grouped by a column or by a tag. */
 
 import { setTimeout as wait } from "node:timers/promises";
 
@@ -23,19 +23,7 @@ import {
 import { iso } from "../../base/shown-time.ts";
 import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
 import { askAll } from "../../engine/partition-calls.ts";
-import { oneOf } from "../../http/json-request.ts";
-import { readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
-import { tagName } from "../tag-name.ts";
-import { resolveFilter } from "./invocation-lookup.ts";
-import {
-  eachMatch,
-  FILTER_NAMES,
-  needsRow,
-  readQueryFilter,
-  withReasons,
-  type ReadFilter,
-  type Wanted,
-} from "./invocation-search.ts";
+import { eachMatch, needsRow, withReasons, type ReadFilter, type Wanted } from "./invocation-search.ts";
 import { presentColumns } from "./present-reasons.ts";
 
 type CountedBy = (typeof COUNTED_BY)[number];
@@ -53,23 +41,18 @@ const MERGED_VALUES_MAX = 50_000;
 /** The interval between checks that the store is still writable, in milliseconds. */
 const LOOK_MS = 500;
 
-export async function getInvocationCounts(exchange: AdminExchange): Promise<AdminAnswer> {
-  const { engine } = exchange;
-  const { by: given, ...query } = readQuery(exchange, "by", ...FILTER_NAMES);
-  if (given?.startsWith(BY_TAG) === true) {
-    const name = tagName(given.slice(BY_TAG.length), "by");
-    const filter = await resolveFilter(engine, readQueryFilter(query));
-    return { body: tagCountsOf(name, await countAllByTag(engine, filter, name)) };
-  }
-  const by = oneOf(...COUNTED_BY)(given ?? "status", "by");
-  const filter = await resolveFilter(engine, readQueryFilter(query));
+export async function countAllBy(
+  engine: EngineAccess,
+  filter: ReadFilter,
+  by: CountedBy,
+): Promise<InvocationCounts> {
   const groups = new Map<string, Group>();
   for (const [name, { oldest, services }] of (await askAll(engine, GROUPS, { filter, by })).flat())
     for (const [service, count] of services) addTo(groups, name, service, count, oldest);
   const items = [...groups]
     .filter(([, { count }]) => count > 0)
     .toSorted(([a, m], [b, n]) => n.count - m.count || (a < b ? -1 : 1));
-  const body: InvocationCounts = {
+  return {
     by,
     total: items.reduce((sum, [, { count }]) => sum + count, 0),
     items: items.map(([name, { count, oldest, services }]) => ({
@@ -79,7 +62,6 @@ export async function getInvocationCounts(exchange: AdminExchange): Promise<Admi
       ...(by === "reason" ? { services: mostFirst(services) } : {}),
     })),
   };
-  return { body };
 }
 
 export const GROUPS: Procedure<
@@ -118,7 +100,11 @@ export const TAG_COUNTS: Procedure<{ readonly filter: ReadFilter; readonly name:
 };
 
 /** Exact totals need every value of every partition, because a value can be rare in each partition but frequent overall. */
-async function countAllByTag(engine: EngineAccess, filter: ReadFilter, name: string): Promise<TagCounts> {
+export async function countAllByTag(
+  engine: EngineAccess,
+  filter: ReadFilter,
+  name: string,
+): Promise<TagCounts> {
   if (engine.partitions === undefined) return countByTag(engine, filter, name);
   const all = await askAll(engine, TAG_COUNTS, { filter, name });
   if (all.every(({ distinct, values }) => distinct === values.length)) return mergeTagCounts(all);
@@ -130,7 +116,7 @@ async function countAllByTag(engine: EngineAccess, filter: ReadFilter, name: str
   );
 }
 
-function tagCountsOf(name: string, { total, distinct, values, without }: TagCounts): InvocationCounts {
+export function tagCountsOf(name: string, { total, distinct, values, without }: TagCounts): InvocationCounts {
   const groups = without === undefined ? values : [...values, without];
   const items = groups.map((group) => ({ ...group, oldest: iso(group.oldest) }));
   return { by: `${BY_TAG}${name}`, total, distinct, items };

@@ -27,6 +27,9 @@ import {
   type InvocationFilter,
   type Page,
   type Tags,
+  shortText,
+  TAG_NAME,
+  TAG_NAME_RULE,
 } from "@holdfast/protocol";
 import {
   compare,
@@ -55,7 +58,6 @@ import {
   type Field,
 } from "../../http/json-request.ts";
 import { mergeRuns, type Run } from "../partitions/merge-runs.ts";
-import { tagName } from "../tag-name.ts";
 import { waitContextOf } from "./invocation-view.ts";
 import { presentColumns, reasonContextOf, type ReasonContext } from "./present-reasons.ts";
 
@@ -499,4 +501,10 @@ function decodeCursor(cursor: string, order: InvocationOrder): InvocationPlace {
     createdAt: count(createdAt, "cursor"),
     id: text(id, "cursor"),
   };
+}
+
+/** Validates a tag name in a request. Throws if it is invalid. */
+export function tagName(name: string, field: string): string {
+  if (TAG_NAME.test(name)) return name;
+  throw invalid(`"${shortText(name, 100)}" is not a valid tag name: ${TAG_NAME_RULE}`, { field });
 }

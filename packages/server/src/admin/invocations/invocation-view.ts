@@ -8,6 +8,9 @@ import {
   hasTimedOut,
   type Invocation,
   type InvocationEvent as EngineEvent,
+  endedByRequest,
+  isUnreached,
+  type Tables,
 } from "@holdfast/engine";
 import {
   flowOf,
@@ -16,6 +19,8 @@ import {
   type InvocationEvent,
   type InvocationSummary,
   type InvokedBy,
+  engineStopOf,
+  type JournalEntryInfo,
 } from "@holdfast/protocol";
 
 import { detailed, DETAILED_LENGTH_MAX, listed, LISTED_LENGTH_MAX } from "../../base/shown-length.ts";
@@ -25,7 +30,6 @@ import { attemptFailure, failureInfo } from "../../engine/failure-view.ts";
 import { releaseName, targetText } from "../../engine/invocation-names.ts";
 import { reasonFor, waitingFor, type WaitContext } from "../../engine/waiting-for.ts";
 import { previewOf } from "../value-preview.ts";
-import { endedBy, withCalleeEndings } from "./ended-by.ts";
 import { JournalFacts } from "./journal-facts.ts";
 import { journalPage, PAGE_ENTRIES_MAX } from "./journal-page.ts";
 
@@ -180,4 +184,27 @@ function eventInfo(event: EngineEvent): InvocationEvent {
 /** Builds an optional time field. A time of 0 omits the field. */
 export function at<Name extends string>(name: Name, time: number): Partial<Record<Name, string>> {
   return time === 0 ? {} : ({ [name]: iso(time) } as Record<Name, string>);
+}
+
+/** The status of a cancellation and of a kill. A cancelled handler that ends with another status has failed on its own. */
+const CONFLICT = 409;
+
+export function endedBy(row: Readonly<Invocation>): Pick<InvocationSummary, "endedBy"> {
+  if (row.result?.kind !== "failure" || row.result.failure.code !== CONFLICT || hasTimedOut(row)) return {};
+  if (engineStopOf(row.result.failure) === "killed") return { endedBy: "kill" };
+  // A handler that ran without receiving a cancellation has thrown an error of its own, or that of a callee.
+  return row.cancelledInAttempt > 0 || (isUnreached(row) && endedByRequest(row)) ? { endedBy: "cancel" } : {};
+}
+
+/** Marks the calls whose callees were cancelled or killed. `journal` must start at the first entry. */
+export function withCalleeEndings(
+  tables: Tables,
+  journal: readonly JournalEntryInfo[],
+): readonly JournalEntryInfo[] {
+  return journal.map((entry) => {
+    const { invocationId, completedBy = -1 } = entry;
+    if (invocationId === undefined || journal[completedBy]?.failure === undefined) return entry;
+    const callee = tables.invocations.get(invocationId);
+    return callee === undefined ? entry : { ...entry, ...endedBy(callee) };
+  });
 }

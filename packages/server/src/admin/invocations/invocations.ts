@@ -1,6 +1,6 @@
-/** The `/invocations` routes: lists, and single invocations with their journals. */
+/** The routes that read invocations, their journals and their call trees, and that list and settle their decisions. */
 
-import { withListItems } from "@holdfast/engine";
+import { withListItems, remoteOwnerOfStream } from "@holdfast/engine";
 import {
   HoldfastError,
   INVOCATION_SORTS,
@@ -12,26 +12,51 @@ import {
   type InvocationSummary,
   type JournalEntryInfo,
   type Page,
+  BY_TAG,
+  COUNTED_BY,
+  DAY,
+  type StepOutput,
 } from "@holdfast/protocol";
 import type { InvocationOrder, InvocationPlace } from "@holdfast/storage";
 
 import type { Procedure } from "../../engine/engine-access.ts";
-import { askAll } from "../../engine/partition-calls.ts";
-import { invalid, oneOf } from "../../http/json-request.ts";
+import { askAll, callPartition } from "../../engine/partition-calls.ts";
+import { invalid, oneOf, instant } from "../../http/json-request.ts";
+import { pathNotFound } from "../../http/request-path.ts";
 import { sendBytes } from "../../http/response.ts";
-import { param, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
+import { completeAwakeable, requireAwakeable } from "../../ingress/awakeables.ts";
+import { callTree } from "../call-tree/call-tree.ts";
+import {
+  param,
+  queryCount,
+  readQuery,
+  type AdminAnswer,
+  type AdminExchange,
+  queryBoolean,
+} from "../exchange.ts";
 import { mergeByText, type Run } from "../partitions/merge-runs.ts";
 import { detailTo, shownTo } from "../payloads.ts";
 import { blockedBy } from "./blocking-chain.ts";
-import { openDecisions } from "./decisions.ts";
+import { openDecisions, DECISIONS } from "./decisions.ts";
 import { extensionPayload } from "./extension-view.ts";
-import { requireInvocation, resolveFilter } from "./invocation-lookup.ts";
-import { FILTER_NAMES, findRun, pageOf, readQueryFilter, type PageRequest } from "./invocation-search.ts";
+import { failureReport } from "./failures.ts";
+import { countAllBy, countAllByTag, tagCountsOf } from "./invocation-counts.ts";
+import { requireInvocation, resolveFilter, requireInvocationId } from "./invocation-lookup.ts";
+import {
+  FILTER_NAMES,
+  findRun,
+  pageOf,
+  readQueryFilter,
+  type PageRequest,
+  readQueryTags,
+  tagName,
+} from "./invocation-search.ts";
 import { detailOf, summaryOf, waitContextOf } from "./invocation-view.ts";
 import { journalPage, PAGE_ENTRIES_MAX } from "./journal-page.ts";
 import { decodeEntry } from "./journal-view.ts";
 import { NEXT_STARTS } from "./next-starts.ts";
 import { slotHolders } from "./slot-holders.ts";
+import { STEP_OUTPUT } from "./step-output.ts";
 
 const PAGE_DEFAULT = 50;
 const PAGE_MAX = 1_000;
@@ -144,4 +169,87 @@ export function getPayload(exchange: AdminExchange): AdminAnswer | undefined {
     throw invalid(`entry ${index} has neither a value nor a failure`, { field: "index" });
   sendBytes(res, 200, "application/octet-stream", [value]);
   return undefined;
+}
+
+export async function getInvocationCounts(exchange: AdminExchange): Promise<AdminAnswer> {
+  const { engine } = exchange;
+  const { by: given, ...query } = readQuery(exchange, "by", ...FILTER_NAMES);
+  if (given?.startsWith(BY_TAG) === true) {
+    const name = tagName(given.slice(BY_TAG.length), "by");
+    const filter = await resolveFilter(engine, readQueryFilter(query));
+    return { body: tagCountsOf(name, await countAllByTag(engine, filter, name)) };
+  }
+  const by = oneOf(...COUNTED_BY)(given ?? "status", "by");
+  const filter = await resolveFilter(engine, readQueryFilter(query));
+  return { body: await countAllBy(engine, filter, by) };
+}
+
+export async function getFailures(exchange: AdminExchange): Promise<AdminAnswer> {
+  const { engine } = exchange;
+  const query = readQuery(exchange, "after", "until", "service", "handler", "tags");
+  const until = query.until === undefined ? engine.now() : instant(query.until, "until");
+  const after = query.after === undefined ? until - DAY : instant(query.after, "after");
+  if (after >= until) throw invalid('"after" must be before "until"', { field: "after" });
+  const body = await failureReport(engine, {
+    ...(query.service === undefined ? {} : { service: query.service }),
+    ...(query.handler === undefined ? {} : { handler: query.handler }),
+    ...readQueryTags(query.tags),
+    after,
+    until,
+  });
+  return { body };
+}
+
+/** A page contains the decisions of up to `limit` invocations. */
+export async function listDecisions(exchange: AdminExchange): Promise<AdminAnswer> {
+  const { engine } = exchange;
+  const { limit, cursor, service } = readQuery(exchange, "limit", "cursor", "service");
+  const request: PageRequest = {
+    filter: { reason: ["decision"], ...(service === undefined ? {} : { service }) },
+    order: "oldest",
+    limit: Math.max(1, queryCount(limit, "limit", PAGE_DEFAULT, PAGE_MAX)),
+    cursor,
+  };
+  return { body: pageOf(await askAll(engine, DECISIONS, request), request) };
+}
+
+export async function settleAwakeable(exchange: AdminExchange): Promise<undefined> {
+  const { engine, settings, onDefect, req, res, body } = exchange;
+  const [text, verb] = [param(exchange, "id"), param(exchange, "verb")];
+  if (verb !== "resolve" && verb !== "reject") throw pathNotFound(["awakeables", text, verb]);
+  const id = requireAwakeable(text);
+  if (engine.tables.invocations.get(id.invocationId) === undefined)
+    throw new HoldfastError("invocation-not-found", { invocationId: id.invocationId });
+  await completeAwakeable(
+    { engine, settings, source: "admin", onDefect },
+    req,
+    res,
+    { text, id, verb },
+    body,
+  );
+}
+
+export async function getStepOutput(exchange: AdminExchange): Promise<AdminAnswer> {
+  const { engine } = exchange;
+  readQuery(exchange);
+  const { id, extras } = requireInvocation(engine, param(exchange, "id"));
+  const items: StepOutput[] = [];
+  for (const { key, steps = [] } of extras?.streams ?? []) {
+    const owner = remoteOwnerOfStream(engine.tables, key);
+    if (owner === undefined || steps.length > 0)
+      items.push(...(await callPartition(engine, owner, STEP_OUTPUT, { id, key })));
+  }
+  return { body: { items } };
+}
+
+const NODES_DEFAULT = 300;
+const NODES_MAX = 1_000;
+
+export async function getCallTree(exchange: AdminExchange): Promise<AdminAnswer> {
+  const { engine } = exchange;
+  const query = readQuery(exchange, "root", "limit");
+  const isRoot = queryBoolean(query.root, "root");
+  const limit = Math.max(1, queryCount(query.limit, "limit", NODES_DEFAULT, NODES_MAX));
+  const requested = await requireInvocationId(engine, param(exchange, "id"));
+  return { body: await callTree(engine, requested, isRoot, limit) };
 }

@@ -1,10 +1,15 @@
 /** Adds the outcomes of steps to a page of a journal. They come from the same computation that restarts use. */
 
 import { isAbortedRestart, type Invocation, type Tables, type Work } from "@holdfast/engine";
-import { KNOWN_OUTCOMES, ProtocolError, type JournalEntryInfo } from "@holdfast/protocol";
+import {
+  KNOWN_OUTCOMES,
+  ProtocolError,
+  type JournalEntryInfo,
+  MessageType,
+  type KnownOutcome,
+} from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { recordableOutcomes } from "../actions/record-outcome.ts";
 import { readHistory } from "../restart/history.ts";
 import { withPauses } from "../restart/pausing.ts";
 import type { Step } from "../restart/step.ts";
@@ -70,4 +75,10 @@ function codesOf(engine: EngineAccess, { id, createdAt, extras }: Readonly<Invoc
 function codeOf(step: Step): number {
   if (recordableOutcomes(step).length === 0) return 0;
   return OUTCOMES.indexOf(step.outcome) + (step.isRecorded ? RECORDED : 0);
+}
+
+export function recordableOutcomes({ command, role }: Step): readonly KnownOutcome[] {
+  if (command.type === MessageType.Call || command.type === MessageType.OneWayCall) return ["undone"];
+  if (role === undefined || role === "clock" || role === "ticket" || role === "undo-ticket") return [];
+  return role === "undo" ? ["no-effect", "done"] : KNOWN_OUTCOMES;
 }

@@ -1,16 +1,14 @@
 /**
- * `GET /invocations/{id}/step-output`: returns the newest output of the running steps. Each response is complete and bounded,
- * so a client keeps no state, and withdrawn output is absent from the next response.
+ * Reads the newest output of running steps. Each response is complete and bounded, so a client keeps no state, and withdrawn
+ * output is absent from the next response.
  */
-import { remoteOwnerOfStream, splitStreamKey } from "@holdfast/engine";
+
+import { splitStreamKey } from "@holdfast/engine";
 import { HoldfastError, type StepOutput } from "@holdfast/protocol";
 
 import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
-import { callPartition } from "../../engine/partition-calls.ts";
 import { StreamFeed, streamPosition } from "../../engine/stream-feed.ts";
-import { param, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
 import { previewOf } from "../value-preview.ts";
-import { requireInvocation } from "./invocation-lookup.ts";
 
 /** The number of pages that are read from the end of each stream. A page has up to 256 entries or about 16 KiB. */
 const PAGES_READ = 8;
@@ -21,19 +19,6 @@ const ENCRYPTED = Buffer.from('["$encrypted",');
 type Writer = { readonly id: string; readonly key: string };
 
 export const STEP_OUTPUT: Procedure<Writer, readonly StepOutput[]> = { name: "step-output", run: outputIn };
-
-export async function getStepOutput(exchange: AdminExchange): Promise<AdminAnswer> {
-  const { engine } = exchange;
-  readQuery(exchange);
-  const { id, extras } = requireInvocation(engine, param(exchange, "id"));
-  const items: StepOutput[] = [];
-  for (const { key, steps = [] } of extras?.streams ?? []) {
-    const owner = remoteOwnerOfStream(engine.tables, key);
-    if (owner === undefined || steps.length > 0)
-      items.push(...(await callPartition(engine, owner, STEP_OUTPUT, { id, key })));
-  }
-  return { body: { items } };
-}
 
 /** Returns the output in a stream of this partition. The writer can belong to any partition. */
 async function outputIn(engine: EngineAccess, { id, key }: Writer): Promise<readonly StepOutput[]> {

@@ -8,13 +8,13 @@ import { BULK_MATCHES, BULK_STEPS } from "../actions/bulk-steps.ts";
 import { CALL_NODES, CALLED_OFF, SENT } from "../actions/call-graph.ts";
 import { LINKS_OF } from "../audit/audit-links.ts";
 import { auditedEngine } from "../audit/audited-engine.ts";
+import { TREE_NODES } from "../call-tree/call-tree.ts";
 import { CALLEE_SEARCH } from "../call-tree/callee-ranker.ts";
 import { CALLEES } from "../call-tree/callees.ts";
-import { TREE_NODES } from "../call-tree/tree-route.ts";
 import { TREE_ROWS } from "../call-tree/tree-rows.ts";
 import { PULSE } from "../changes.ts";
-import { CHECK } from "../check/check-route.ts";
-import { JOURNALS } from "../check/journals-route.ts";
+import { CHECK } from "../check/check.ts";
+import { JOURNALS } from "../check/journal-export.ts";
 import { USE, ownUse } from "../deployments/deployment-use.ts";
 import { FORGET_EVENTS } from "../events/event-routes.ts";
 import type { AdminScope } from "../exchange.ts";
@@ -26,18 +26,16 @@ import { CANDIDATES, USED_DEPLOYMENTS, WHOLE_ID } from "../invocations/invocatio
 import { INVOCATIONS } from "../invocations/invocations.ts";
 import { NEXT_STARTS } from "../invocations/next-starts.ts";
 import { STEP_OUTPUT } from "../invocations/step-output.ts";
-import { RULE_USES } from "../limit-rules.ts";
+import { RULE_USES } from "../limit-rule-usage.ts";
 import { LISTS } from "../lists.ts";
-import { ownSamples } from "../metrics-route.ts";
-import { OBJECTS } from "../objects.ts";
+import { OBJECTS } from "../object-search.ts";
 import { changeAction } from "../operator-actions.ts";
 import type { Operator } from "../operators.ts";
-import { exportQueryRows } from "../query-route.ts";
+import { exportQueryRows, QUERY_ROWS } from "../query-route.ts";
 import { serveCalleeRestarts } from "../restart/perform-restart.ts";
 import { CHANGE } from "../restate/invocations.ts";
-import { MATCHES } from "../search/search-route.ts";
-import { COUNTS } from "../server-counts.ts";
-import { ownHealth } from "../server-info.ts";
+import { MATCHES } from "../search/partition-search.ts";
+import { ownSamples, ownHealth } from "../server-info.ts";
 import { STATE_KEYS } from "../state.ts";
 import { DELETE_STREAMS, STREAMS } from "../streams.ts";
 import { RELEASE_FAILURES, FAILURE_CALLERS, FAILURE_CALLEES } from "../versions/failed-since-release.ts";
@@ -46,8 +44,7 @@ import { ROUND, JUDGE_BACK } from "../versions/roll-backs.ts";
 import { unservedJob } from "../versions/routes.ts";
 import { SINCE_USES } from "../versions/since-names.ts";
 import { queueListProcedure, queueChangeProcedure } from "../webhook-queue-routes.ts";
-import { QUERY_ROWS } from "./query-rows.ts";
-import { HEALTH, SAMPLES } from "./server-status.ts";
+import { COUNTS, HEALTH, SAMPLES } from "./server-status.ts";
 
 const PROCEDURES: ReadonlyArray<Procedure<never, unknown>> = [
   PING,
@@ -102,7 +99,9 @@ export function servePartition(scope: AdminScope & { readonly engine: EngineAcce
   serveProcedures(engine, PROCEDURES);
   serveProcedures(engine, [audit.listProcedure, queueListProcedure(scope), queueChangeProcedure(scope)]);
   serveJobs(engine, settings.closing, [...JOBS, unservedJob(settings)]);
-  serveJob(engine, settings.closing, USE, (withReleases) => ownUse(engine, settings, withReleases));
+  serveJob(engine, settings.closing, USE, (withReleases) =>
+    ownUse(engine, settings.versions?.away(), withReleases),
+  );
   serveRemoteReads(engine);
   serveCalleeRestarts(engine);
   partitions.serve(QUERY_ROWS, (request) =>

@@ -1,6 +1,12 @@
 /** Combines the health reports and the metrics of all partitions. Both report a partition that does not respond. */
 
-import type { DataUsage, HealthInfo, PartitionInfo } from "@holdfast/protocol";
+import {
+  type DataUsage,
+  type HealthInfo,
+  type PartitionInfo,
+  INVOCATION_STATUSES,
+  type ServerCounts,
+} from "@holdfast/protocol";
 
 import type { PartitionCalls, Procedure } from "../../engine/engine-access.ts";
 import { RESPONSIVE } from "../../engine/partition-calls.ts";
@@ -100,3 +106,21 @@ export async function samplesOfAll(partitions: PartitionCalls): Promise<readonly
     return samples.map((each) => ({ ...each, partition }));
   });
 }
+
+const IN_FLIGHT = INVOCATION_STATUSES.filter((status) => status !== "completed");
+
+export type OwnCounts = Pick<ServerCounts, "inFlight" | "backingOff" | "paused" | "decisions">;
+
+export const COUNTS: Procedure<undefined, OwnCounts> = {
+  name: "admin.counts",
+  run({ meters, store }) {
+    const inFlight = sumOf(IN_FLIGHT, (status) => meters.count(status));
+    // The engine counts by status only. The store also counts by wait reason, as of the last checkpoint.
+    const deciding = store.countInvocations().filter(({ reason }) => reason === "decision");
+    const decisions = Math.min(
+      inFlight,
+      sumOf(deciding, ({ count }) => count),
+    );
+    return { inFlight, backingOff: meters.count("backing-off"), paused: meters.count("paused"), decisions };
+  },
+};

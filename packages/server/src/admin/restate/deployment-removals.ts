@@ -5,13 +5,12 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { HoldfastError, parseDeploymentId } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { boolean, invalid, list, required, text } from "../../http/json-request.ts";
+import { boolean, invalid, list, required, text, known } from "../../http/json-request.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
 import { proposeRemoval, useBeforeRemoval, type DeploymentUse } from "../deployments/deployment-use.ts";
 import { jsonOf } from "../exchange.ts";
 import type { RestateAnswer, RestateExchange } from "./exchange.ts";
 import { messageOf } from "./refusal.ts";
-import { known } from "./request.ts";
 
 /** The maximum number of deployments in one request. */
 const REMOVED_MAX = 1_000;

@@ -9,7 +9,7 @@ import { isRestateEndpoint, type EndpointManifest } from "@holdfast/protocol";
 import { boolean, invalid, record, text } from "../../http/json-request.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
 import { requireDeployment } from "../deployments/deployment-lookup.ts";
-import { readUrl } from "../deployments/deployments.ts";
+import { readUrl } from "../deployments/registration.ts";
 import { param, type AdminExchange } from "../exchange.ts";
 import { protocolVersions, restateDeployment } from "./deployment-view.ts";
 import { readHeaders, refuseChangedTypes, servicesOf } from "./deployments.ts";

@@ -8,7 +8,7 @@ import { anything, boolean, record, required, text } from "../../http/json-reque
 import { refusalOf } from "../../ingress/outcome.ts";
 import { allDeployments, requireDeployment } from "../deployments/deployment-lookup.ts";
 import { proposeRemoval, useBeforeRemoval } from "../deployments/deployment-use.ts";
-import { readUrl, requireHeaders } from "../deployments/deployments.ts";
+import { readUrl, requireHeaders } from "../deployments/registration.ts";
 import { param } from "../exchange.ts";
 import { protocolVersions, restateDeployment } from "./deployment-view.ts";
 import type { RestateAnswer, RestateExchange } from "./exchange.ts";

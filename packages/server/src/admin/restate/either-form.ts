@@ -1,18 +1,27 @@
 /**
- * Handles `POST /deployments` and `PATCH /deployments/{id}` without a version in the path. The request body determines
- * whether Holdfast's or Restate's API applies.
+ * Handles the unversioned paths that serve both APIs. For deployments, the request body determines whether Holdfast's or
+ * Restate's API applies. `GET /version` responds with the fields of both.
  */
 
 import { HoldfastError } from "@holdfast/protocol";
 
 import { boolean, readFields, required, text } from "../../http/json-request.ts";
 import { deploymentUse } from "../deployments/deployment-use.ts";
-import { deploymentInfo, readUrl, registerDeployment } from "../deployments/deployments.ts";
-import { jsonOf, param, type AdminRoute } from "../exchange.ts";
+import { registerDeployment } from "../deployments/deployments.ts";
+import { deploymentInfo, readUrl } from "../deployments/registration.ts";
+import {
+  jsonOf,
+  param,
+  type AdminRoute,
+  readQuery,
+  type AdminAnswer,
+  type AdminExchange,
+} from "../exchange.ts";
 import { changeDeployment, updateDeployment } from "./deployment-update.ts";
 import { registerDeployment as registerRestates } from "./deployments.ts";
 import { asAdminRoute } from "./exchange.ts";
 import { RestateRefusal } from "./refusal.ts";
+import { restateVersion } from "./server-info.ts";
 
 const registerAsRestates = asAdminRoute(registerRestates);
 const updateAsRestates = asAdminRoute(updateDeployment);
@@ -50,3 +59,8 @@ export const updateInEitherForm: AdminRoute = async (exchange) => {
     throw new HoldfastError("deployment-incompatible", { url, reason: error.message });
   }
 };
+
+export function getVersion(exchange: AdminExchange): AdminAnswer {
+  readQuery(exchange);
+  return { body: { ...restateVersion(exchange.settings), ...exchange.settings.version } };
+}

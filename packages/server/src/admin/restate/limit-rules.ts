@@ -12,11 +12,12 @@ import {
   required,
   type Field,
   type FieldsOf,
+  known,
 } from "../../http/json-request.ts";
 import { jsonOf, type AdminRoute } from "../exchange.ts";
 import { description, pattern, putLimitRule } from "../limit-rules.ts";
 import { asAdminRoute, type RestateAnswer, type RestateExchange } from "./exchange.ts";
-import { known, readItems } from "./request.ts";
+import { readItems } from "./request.ts";
 
 const NO_RULE = 0;
 

@@ -2,15 +2,7 @@
 
 import { HoldfastError, parseDuration } from "@holdfast/protocol";
 
-import {
-  invalid,
-  list,
-  onlyKnown,
-  readFields,
-  text,
-  type Field,
-  type FieldsOf,
-} from "../../http/json-request.ts";
+import { invalid, list, text, type Field, type FieldsOf, known } from "../../http/json-request.ts";
 import { jsonOf } from "../exchange.ts";
 import type { RestateExchange } from "./exchange.ts";
 import { messageOf, RestateRefusal } from "./refusal.ts";
@@ -37,13 +29,6 @@ export function readItems<Shape extends Readonly<Record<string, Field<unknown>>>
 ): readonly T[] {
   const item: Field<T> = (value, path) => then(known(shape)(value, path), path);
   return orUnprocessable(() => list(item)(jsonOf(exchange), ""));
-}
-
-/** Reads only the fields in `shape` from an object, and ignores the rest. */
-export function known<Shape extends Readonly<Record<string, Field<unknown>>>>(
-  shape: Shape,
-): Field<FieldsOf<Shape>> {
-  return (value, path) => readFields(onlyKnown(value, shape), shape, path);
 }
 
 function orUnprocessable<T>(read: () => T): T {

@@ -1,41 +1,16 @@
 /** `GET /search`. The console sends it on every keystroke, so no part of it reads a number of rows that grows with the store. */
 
-import { SEARCH_LENGTH_MAX, type Identity, type SearchResults } from "@holdfast/protocol";
-import type { FoundLabels } from "@holdfast/storage";
+import { SEARCH_LENGTH_MAX, type SearchResults } from "@holdfast/protocol";
 
-import type { Procedure } from "../../engine/engine-access.ts";
 import { askAll } from "../../engine/partition-calls.ts";
 import { readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
 import { matchDeployments, matchSchedules, matchServices } from "./definitions.ts";
-import { matchInvocations } from "./invocations.ts";
-import { keyQueriesOf, matchKeys } from "./keys.ts";
-import { best, type Match } from "./match.ts";
+import { best } from "./match.ts";
+import { MATCHES } from "./partition-search.ts";
 import { matchTags } from "./tags.ts";
-import { searchUnstored } from "./unstored.ts";
 
 /** Matches a string without the whitespace and quotes around it. */
 const UNQUOTED = /[^\s"'`“”‘’](?:.*[^\s"'`“”‘’])?/su;
-
-type OwnMatches = {
-  readonly invocations: readonly Match[];
-  readonly keys: readonly Match[];
-  readonly labels: readonly FoundLabels[];
-};
-
-export const MATCHES: Procedure<{ readonly text: string; readonly operator: Identity }, OwnMatches> = {
-  name: "admin.search",
-  async run(engine, { text, operator }) {
-    const keyQueries = keyQueriesOf(engine.tables, text);
-    // Read memory first. A row that leaves memory in the meantime is in the store by then.
-    const unstored = await searchUnstored(engine, text, keyQueries);
-    const labels = [unstored.labels, await engine.store.findLabels(text)];
-    return {
-      invocations: await matchInvocations(engine, operator, text, { ids: unstored.ids, labels }),
-      keys: await matchKeys(engine, keyQueries, unstored.keyed),
-      labels,
-    };
-  },
-};
 
 export async function search(exchange: AdminExchange): Promise<AdminAnswer> {
   const { engine, operator } = exchange;

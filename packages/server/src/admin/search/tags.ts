@@ -1,10 +1,9 @@
 /** Searches the tags of recent invocations, and suggests tags that only older invocations may have. */
 
 import type { Tables } from "@holdfast/engine";
-import { isTagValue, splitTag } from "@holdfast/protocol";
+import { isTagValue, splitTag, type TagInfo } from "@holdfast/protocol";
 import type { FoundLabels } from "@holdfast/storage";
 
-import { tagInfos } from "../tags.ts";
 import { DEPLOYMENT_ID_START } from "./definitions.ts";
 import { idPrefixOf } from "./invocations.ts";
 import { best, RANKS, RESULTS_MAX, type Match } from "./match.ts";
@@ -44,4 +43,20 @@ function commonNames(tables: Tables): readonly string[] {
 /** A server can use tags without knowing their names, because a handler's tag function can compute them. */
 function usesTags({ services }: Tables): boolean {
   return [...services.values()].some(({ tagSources }) => tagSources.size > 0);
+}
+
+export function tagInfos(tables: Tables, only?: string): readonly TagInfo[] {
+  const infos = tables.tagPaths.map((each): TagInfo => ({ ...each, setBy: "operator" }));
+  for (const [service, { handlers, tagSources }] of tables.services) {
+    for (const [handler, { ofOperators }] of tagSources) {
+      for (const [name, path] of Object.entries(handlers.get(handler)?.tags ?? {})) {
+        if (ofOperators.has(name)) continue;
+        infos.push({ service, handler, name, ...(path === null ? {} : { path }), setBy: "handler" });
+      }
+    }
+  }
+  const placeOf = ({ service, handler = "", name }: TagInfo): string => `${service} ${handler} ${name}`;
+  return infos
+    .filter(({ service }) => service === (only ?? service))
+    .toSorted((a, b) => (placeOf(a) < placeOf(b) ? -1 : 1));
 }

@@ -1,7 +1,4 @@
-/**
- * `POST /services/{service}/roll-back`: routes new calls to an earlier release, and moves compatible in-flight invocations
- * to it.
- */
+/** Routes new calls to an earlier release, and moves compatible in-flight invocations to it. */
 
 import type { DeploymentRow, RecordBody } from "@holdfast/engine";
 import { HANDLER_RULE, HoldfastError, type EndpointManifest, type RollBack } from "@holdfast/protocol";
@@ -10,39 +7,50 @@ import { iso } from "../../base/shown-time.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { runEverywhere, type Job } from "../../engine/partition-jobs.ts";
 import type { ServiceReleases } from "../../history/releases.ts";
-import { boolean, invalid, readFields, text } from "../../http/json-request.ts";
-import { requireDeployment, wholeDeploymentId } from "../deployments/deployment-lookup.ts";
+import { DeploymentChanges } from "../deployments/deployment-changes.ts";
+import {
+  requireDeployment,
+  wholeDeploymentId,
+  requireReleases,
+  switchRefusal,
+} from "../deployments/deployment-lookup.ts";
 import { deploymentUse } from "../deployments/deployment-use.ts";
-import { requireReleases, switchRefusal } from "../deployments/releases.ts";
-import { jsonOf, param, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
 import { countInvocations } from "../invocations/invocation-counts.ts";
-import { description, pausesIn } from "../limit-rules.ts";
+import { pausesIn } from "../limit-rule-usage.ts";
+import type { Operator } from "../operators.ts";
 import { sumOf } from "../partitions/merge-runs.ts";
 import { compareTriggers } from "../triggers/compare.ts";
 import { renamedRuleWarnings, triggerRenames } from "../triggers/renamed-rules.ts";
 import { failedSinceRelease } from "./failed-since-release.ts";
 import { leftBy, legsOf, replacedAt, undoOf, type Leg } from "./roll-back-legs.ts";
-import type { Wanted } from "./roll-back-order.ts";
+import type { Wanted, RollBackRunner } from "./roll-back-order.ts";
 import { remainingWork } from "./roll-back-remaining.ts";
 import { chooseTarget, verifyServed } from "./roll-back-target.ts";
 import { warningsOf } from "./roll-back-warnings.ts";
 import { judgeBack } from "./roll-backs.ts";
 
-const FIELDS = {
-  because: description,
-  reason: description,
-  to: text,
-  from: text,
-  breaking: boolean,
-  unchecked: boolean,
-  dryRun: boolean,
+type Dependencies = {
+  readonly engine: EngineAccess;
+  readonly deployments: DeploymentChanges;
+  readonly rollBacks: RollBackRunner;
 };
 
-export async function rollBackService(exchange: AdminExchange): Promise<AdminAnswer> {
-  readQuery(exchange);
-  const begun = await begin(exchange);
+type RollBackOptions = {
+  readonly service: string;
+  readonly operator: Operator;
+  readonly to?: string | undefined;
+  readonly from?: string | undefined;
+} & { readonly [Flag in "breaking" | "unchecked" | "dryRun"]?: boolean | undefined };
+
+/** `isStopped` ends a dry run early. */
+export async function rollBack(
+  deps: Dependencies,
+  options: RollBackOptions,
+  isStopped: () => boolean,
+): Promise<RollBack> {
+  const begun = await begin(deps, options);
   try {
-    return await finish(exchange, begun);
+    return await finish(deps, begun, isStopped);
   } catch (error) {
     if (
       begun.order === undefined ||
@@ -57,19 +65,17 @@ export async function rollBackService(exchange: AdminExchange): Promise<AdminAns
 }
 
 async function finish(
-  exchange: AdminExchange,
+  { engine, rollBacks }: Dependencies,
   { planned, legs, code, wanted, order }: Awaited<ReturnType<typeof begin>>,
-): Promise<AdminAnswer> {
-  const { engine, res } = exchange;
+  isStopped: () => boolean,
+): Promise<RollBack> {
   const services = legs.map(({ history }) => history.service);
   const counting = notBegun(engine, legs, code.manifest);
   const [judged, notStarted] = await Promise.all([
-    order === undefined
-      ? judgeBack(engine, code, wanted, () => res.destroyed)
-      : exchange.rollBacks.carryOut(order),
+    order === undefined ? judgeBack(engine, code, wanted, isStopped) : rollBacks.carryOut(order),
     counting,
   ]);
-  const body: RollBack = {
+  return {
     ...planned,
     ...judged,
     ...notStarted,
@@ -81,26 +87,20 @@ async function finish(
     failed: await failedSinceRelease(engine, legs),
     pauses: services.flatMap((service) => pausesIn(engine.tables, `${HANDLER_RULE}${service}/`).pauses ?? []),
   };
-  return { body };
 }
 
 /**
  * Chooses and verifies the target. Except in a dry run, new calls are routed to the target and the rollback order is durable
  * by the time the promise resolves.
  */
-async function begin(exchange: AdminExchange) {
-  const { engine, operator } = exchange;
+async function begin({ engine, deployments, rollBacks }: Dependencies, given: RollBackOptions) {
   const { tables } = engine;
-  const given = readFields(jsonOf(exchange), FIELDS);
   const { dryRun = false, breaking = false, unchecked = false } = given;
-  const reason = (given.reason ?? given.because ?? operator.reason ?? "").trim();
-  if (!dryRun && reason === "")
-    throw invalid('a rollback requires a reason in the field "reason"', { field: "because" });
   const use = (await deploymentUse(engine, true)).whole();
-  const asked = requireReleases(use, param(exchange, "service"));
+  const asked = requireReleases(use, given.service);
   const chosen = chooseTarget(tables, asked, given.to).target;
   requireUnchanged(engine, asked, chosen.info.id, given.from);
-  return await exchange.deployments.change(
+  return await deployments.change(
     () => requireDeployment(tables, chosen.info.deployment),
     async (to) => {
       const found = await verifyServed(engine, asked, chosen);
@@ -144,11 +144,7 @@ async function begin(exchange: AdminExchange) {
         const wanted = wantedOf(to.id, legs, unchecked);
         const order = dryRun
           ? undefined
-          : await exchange.rollBacks.begin(
-              wanted,
-              { ...operator, reason },
-              record && { ...record, breaking },
-            );
+          : await rollBacks.begin(wanted, given.operator, record && { ...record, breaking });
         return { planned, legs, code, wanted, order };
       };
     },

@@ -13,7 +13,7 @@ import { EngineHistory } from "../../../history/engine-history.ts";
 import { endpointsOf } from "../../../invoker/own-endpoints.ts";
 import { AuditLog } from "../../audit/audit-log.ts";
 import { auditedEngine } from "../../audit/audited-engine.ts";
-import { longestQueuesOf } from "../../objects.ts";
+import { longestQueuesOf } from "../../object-search.ts";
 
 const HOUR_MS = 3_600_000;
 /** The number of event-loop ticks without a record after which handlers are assumed to be waiting for the clock. */

@@ -1,4 +1,4 @@
-/** `GET /invocations/{id}/tree`. The console polls this route, so its work is bounded regardless of the size of the tree. */
+/** Builds the tree of the callers and callees of an invocation. */
 
 import { reasonOf, type Invocation } from "@holdfast/engine";
 import {
@@ -16,22 +16,10 @@ import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
 import { targetText } from "../../engine/invocation-names.ts";
 import { askOwners } from "../../engine/partition-calls.ts";
 import { reasonFor, type WaitContext } from "../../engine/waiting-for.ts";
-import {
-  param,
-  queryBoolean,
-  queryCount,
-  readQuery,
-  type AdminAnswer,
-  type AdminExchange,
-} from "../exchange.ts";
-import { endedBy } from "../invocations/ended-by.ts";
-import { requireInvocationId } from "../invocations/invocation-lookup.ts";
-import { at, restartedAs, waitContextOf } from "../invocations/invocation-view.ts";
+import { endedBy, at, restartedAs, waitContextOf } from "../invocations/invocation-view.ts";
 import { failureOf, TreeRows } from "./tree-rows.ts";
 import { TreeSelection, type Branch } from "./tree-selection.ts";
 
-const NODES_DEFAULT = 300;
-const NODES_MAX = 1_000;
 /** The maximum number of callers above the requested invocation. They also take at most half of the nodes. */
 const CALLERS_MAX = 100;
 const FAILURE_LENGTH_MAX = 200;
@@ -40,12 +28,13 @@ const DESCRIBED_WAITS_MAX = 100;
 
 type Placed = Pick<CallTreeNode, "parent" | "depth" | "via"> & { readonly branch: Branch };
 
-export async function getCallTree(exchange: AdminExchange): Promise<AdminAnswer> {
-  const { engine } = exchange;
-  const query = readQuery(exchange, "root", "limit");
-  const isRoot = queryBoolean(query.root, "root");
-  const limit = Math.max(1, queryCount(query.limit, "limit", NODES_DEFAULT, NODES_MAX));
-  const requested = await requireInvocationId(engine, param(exchange, "id"));
+/** Returns up to `limit` nodes around an invocation. With `isRoot`, its callers are omitted. */
+export async function callTree(
+  engine: EngineAccess,
+  requested: string,
+  isRoot: boolean,
+  limit: number,
+): Promise<CallTree> {
   const rows = new TreeRows(engine);
   const { root, path, caller } = await climb(rows, requested, isRoot ? 0 : Math.min(CALLERS_MAX, limit >> 1));
   const nodes = await nodesOf(
@@ -56,8 +45,7 @@ export async function getCallTree(exchange: AdminExchange): Promise<AdminAnswer>
   const isTruncated =
     (!isRoot && caller?.isRetained === true) ||
     nodes.some((node) => node.moreChildren !== undefined || node.hasUncountedChildren === true);
-  const body: CallTree = { root, ...(caller === undefined ? {} : { caller }), nodes, isTruncated };
-  return { body };
+  return { root, ...(caller === undefined ? {} : { caller }), nodes, isTruncated };
 }
 
 /** Follows up to `callersMax` callers. `path` leads from a callee of the root to the requested invocation. */

@@ -1,15 +1,7 @@
-/**
- * `POST /journals`: exports in-flight invocations with their journals, for a check outside the server. It is a POST because
- * it writes an audit entry.
- */
-
-import { ServerResponse } from "node:http";
-import { Readable } from "node:stream";
-import { pipeline } from "node:stream/promises";
+/** Exports in-flight invocations with their journals as JSON lines, for a check outside the server. */
 
 import {
   FrameWriter,
-  isEventQuery,
   JOURNALS_END,
   type EventQuery,
   type JournalLine,
@@ -19,12 +11,7 @@ import {
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { partitionNumbers } from "../../engine/partition-calls.ts";
 import { streamFrom, type Job } from "../../engine/partition-jobs.ts";
-import { boolean, invalid, list, readFields, record, text } from "../../http/json-request.ts";
-import { noteReading } from "../audit/noted-reading.ts";
-import { deploymentUse } from "../deployments/deployment-use.ts";
-import { jsonOf, readQuery, type AdminExchange } from "../exchange.ts";
-import { resolveFilter } from "../invocations/invocation-lookup.ts";
-import { readFilter, type ReadFilter } from "../invocations/invocation-search.ts";
+import type { ReadFilter } from "../invocations/invocation-search.ts";
 import { Baselines } from "./baselines.ts";
 import { batchCases } from "./batch-cases.ts";
 import { openInvocations, REQUESTS_MAX } from "./check.ts";
@@ -40,40 +27,8 @@ export const JOURNALS: Job<{ readonly filter: ReadFilter; readonly options: Jour
   run: (engine, { filter, options }) => piecesOf(engine, filter, options),
 };
 
-export async function sendJournals(exchange: AdminExchange): Promise<undefined> {
-  const { engine, res } = exchange;
-  readQuery(exchange);
-  const shape = {
-    filter: readFilter,
-    lookAhead: boolean,
-    baselines: boolean,
-    schedules: list(text),
-    events: eventQueries,
-  };
-  const { filter: given = {}, ...options } = readFields(jsonOf(exchange), shape);
-  // After the headers, an unavailable partition can be reported only by closing the connection.
-  (await deploymentUse(engine)).whole();
-  const filter = await resolveFilter(engine, given);
-  if (!(res instanceof ServerResponse)) throw new Error("Exporting journals requires a streaming response");
-  noteReading(exchange, "export journals", "in-flight invocations");
-  res.writeHead(200, { "content-type": "application/x-ndjson", "cache-control": "no-store" });
-  try {
-    await pipeline(Readable.from(bodyOf(engine, filter, options), { highWaterMark: 1 }), res);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ERR_STREAM_PREMATURE_CLOSE") throw error;
-  }
-}
-
-function eventQueries(value: unknown, path: string): NonNullable<JournalsOptions["events"]> {
-  const query = (given: unknown, at: string): EventQuery => {
-    if (isEventQuery(given)) return given;
-    throw invalid(`${at} must have the strings event, key and scope, and the numbers after and lookBackMs`);
-  };
-  return Object.fromEntries(record(list(query))(value, path));
-}
-
 /** The last line is sent only after all partitions have sent all of their lines. */
-async function* bodyOf(
+export async function* bodyOf(
   engine: EngineAccess,
   filter: ReadFilter,
   options: JournalsOptions,
