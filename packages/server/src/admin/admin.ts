@@ -379,13 +379,13 @@ async function answer(
   sendJsonText(exchange.res, status, stringifyExactJson(body), ["cache-control", "no-store", ...headers]);
 }
 
-export function addressOf({ socket, forwarded }: HttpRequest): Pick<Operator, "from"> {
+function addressOf({ socket, forwarded }: HttpRequest): Pick<Operator, "from"> {
   const from = forwarded === undefined ? socket.remoteAddress : forwarded.client;
   return from === undefined ? {} : { from };
 }
 
 /** Throws `request-invalid` for a reason that cannot be stored. */
-export function reasonOf({ headers }: HttpRequest): Pick<Operator, "reason"> {
+function reasonOf({ headers }: HttpRequest): Pick<Operator, "reason"> {
   const given = headers[REASON_HEADER];
   if (given === undefined) return {};
   const reason = decodeUtf8(Buffer.from(String(given), "latin1"))?.trim();

@@ -154,7 +154,7 @@ export const QUERY_ROWS: Procedure<RowsRequest | undefined, readonly Uint8Array[
 const AVAILABLE_MS = 3_000;
 
 /** Fails if any partition fails. */
-export async function rowsOfOthers(
+async function rowsOfOthers(
   partitions: PartitionCalls,
   request: RowsRequest,
   timeMs: number,

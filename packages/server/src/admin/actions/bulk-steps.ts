@@ -132,7 +132,7 @@ export async function runSteps(
   if (entry !== undefined && request.action !== "restart") steps.push(...ids.map((id) => run(id)));
   else
     for (const id of ids) {
-      await engine.pause("urgent");
+      await engine.pause(request.action === "restart" ? "urgent" : undefined);
       if (errors.length > 0 || (entry !== undefined && isStopped?.() === true)) break;
       // Planning a restart can take several ticks. The next one waits until it is proposed, but not until it is durable.
       await new Promise<void>((resolve) => void steps.push(run(id, resolve).finally(resolve)));
@@ -229,7 +229,7 @@ export function namedSteps({
 }
 
 /** Removes the names that match nothing in this invocation or its callees. Throws if the restart would be rejected. */
-export async function withOwnChoices(
+async function withOwnChoices(
   engine: EngineAccess,
   id: string,
   request: ActionRequest,

@@ -197,7 +197,7 @@ export function endedBy(row: Readonly<Invocation>): Pick<InvocationSummary, "end
 }
 
 /** Marks the calls whose callees were cancelled or killed. `journal` must start at the first entry. */
-export function withCalleeEndings(
+function withCalleeEndings(
   tables: Tables,
   journal: readonly JournalEntryInfo[],
 ): readonly JournalEntryInfo[] {
