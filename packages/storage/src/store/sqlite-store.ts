@@ -7,7 +7,8 @@ import { keysIn, PackedWrites } from "@holdfast/engine/packed-writes";
 
 import { errorMessage } from "../error-message.ts";
 import { InvocationSearch } from "./invocation-search.ts";
-import { FILTERED_TABLES, KnownKeys, type FilteredTable } from "./known-keys.ts";
+import { KeyVerifier } from "./key-verifier.ts";
+import { FILTERED_TABLES, KnownKeys } from "./known-keys.ts";
 import { ScrubSchedule } from "./scrub-schedule.ts";
 import { SearchThread } from "./search-thread.ts";
 import { asDamage, storeDamage, type DamagedPlace } from "./store-damage.ts";
@@ -17,7 +18,6 @@ import { StoreRows } from "./store-rows.ts";
 import { openForReading } from "./store-schema.ts";
 import { SELECT_STATE, stateOf, type StoreState } from "./store-state.ts";
 import { StoreThread } from "./store-thread.ts";
-import { columnOfKey } from "./store-writer.ts";
 import {
   StoreCorruptError,
   type CheckpointStore,
@@ -74,6 +74,7 @@ export class SqliteStore implements CheckpointStore {
   readonly #searches: SearchThread;
   readonly #longSearches: SearchThread;
   readonly #scrubs: ScrubSchedule;
+  readonly #keys: KeyVerifier;
   readonly #known: KnownKeys;
   /** The state as of the last commit. It is reloaded on the first use after each commit. */
   #state: StoreState | undefined;
@@ -117,7 +118,12 @@ export class SqliteStore implements CheckpointStore {
     });
     this.#appliedPosition = this.#reading({ table: "store" }, () => this.#currentState().appliedPosition);
     this.#rows = this.#reading({ table: "store" }, () => new StoreRows(reader, path));
-    this.#known = new KnownKeys({ readKeys: (table, after, limit) => this.#keysBehind(table, after, limit) });
+    this.#keys = new KeyVerifier(this.#statement, path);
+    // With a damaged key in the filter, a lookup would report the row as missing without reading the file.
+    this.#known = new KnownKeys({
+      readKeys: (table, after, limit) =>
+        this.#reading({ table }, () => this.#keys.keysAfter(table, after, limit)),
+    });
     this.#scrubs = new ScrubSchedule({
       path,
       file: () => this.#descriptor(),
@@ -143,9 +149,11 @@ export class SqliteStore implements CheckpointStore {
 
   get(table: StoreTable, key: string): Uint8Array | undefined {
     if (this.#known.lacks(table, key)) return undefined;
-    return this.#reading({ table, key }, () =>
-      table === "invocations" ? this.#search.get(key) : this.#rows.get(table, key),
-    );
+    return this.#reading({ table, key }, () => {
+      const value = table === "invocations" ? this.#search.get(key) : this.#rows.get(table, key);
+      if (value === undefined && table !== "journal") this.#keys.verifyGap(table, key);
+      return value;
+    });
   }
 
   scan(
@@ -154,11 +162,17 @@ export class SqliteStore implements CheckpointStore {
     to: string,
     limit: number,
   ): Array<readonly [key: string, value: Uint8Array]> {
-    return this.#reading({ table }, () =>
-      table === "invocations"
-        ? this.#scanInvocations(from, to, limit)
-        : this.#rows.scan(table, from, to, limit),
-    );
+    return this.#reading({ table }, () => {
+      const rows =
+        table === "invocations"
+          ? this.#scanInvocations(from, to, limit)
+          : this.#rows.scan(table, from, to, limit);
+      // A damaged key can make a scan start late or end early.
+      if (rows[0]?.[0] !== from) this.#keys.verifyGap(table, from);
+      const last = rows.at(-1);
+      if (last !== undefined && rows.length < limit) this.#keys.verifyGap(table, `${last[0]}\0`);
+      return rows;
+    });
   }
 
   sizes(
@@ -388,6 +402,7 @@ export class SqliteStore implements CheckpointStore {
       // 5. Let reads see the new rows, and move the write-ahead log into the database in the background.
       this.#reader.exec("COMMIT");
       this.#state = undefined;
+      this.#keys.clearCache();
       this.#known.betweenCommits();
       this.#settled = this.#scrubs.betweenSlices(() => thread.settle());
       thread.release();
@@ -399,18 +414,6 @@ export class SqliteStore implements CheckpointStore {
     if (this.#state === undefined)
       throw storeDamage(this.#path, { table: "store" }, "it does not match its checksum");
     return this.#state;
-  }
-
-  #keysBehind(table: FilteredTable, after: string, limit: number): string[] {
-    // With a damaged key in the filter, a lookup would report the row as missing without reading the file.
-    if (table === "objects") return this.#reading({ table }, () => this.#rows.objectKeysAfter(after, limit));
-    const column = columnOfKey(table);
-    const sql = `SELECT ${selectKey(column)} FROM ${table} WHERE ${column} > ? ORDER BY ${column} LIMIT ?`;
-    return this.#reading({ table }, () =>
-      this.#statement(sql)
-        .all(after, limit)
-        .map((row) => keyOf(row)),
-    );
   }
 
   /** Wraps every read, so that damage found by SQLite produces the same error as a wrong checksum. */

@@ -16,14 +16,6 @@ import { keyOf, selectKey } from "./stored-key.ts";
 type Row = Readonly<Record<string, unknown>>;
 type KeyValueTable = (typeof KEY_VALUE_TABLES)[number];
 
-const SELECT_OBJECTS = `SELECT ${selectKey()}, value, checksum FROM main.objects`;
-const OBJECTS_AFTER = `${SELECT_OBJECTS} WHERE key > ? ORDER BY key LIMIT ?`;
-const ADJACENT_OBJECTS = `SELECT * FROM (${SELECT_OBJECTS} WHERE key < ? ORDER BY key DESC LIMIT 1)
-  UNION ALL SELECT * FROM (${SELECT_OBJECTS} WHERE key > ? ORDER BY key LIMIT 1)`;
-/** The limits of one call of `objectKeysAfter`, which blocks the engine's thread. */
-const SLICE_ROWS = 200;
-const SLICE_BYTES = 256 * 1024;
-
 export class StoreRows implements RowSource {
   readonly #path: string;
   readonly #statement: (sql: string) => StatementSync;
@@ -52,26 +44,7 @@ export class StoreRows implements RowSource {
     if (table === "invocations") return this.#invocation(this.#byId.get(key));
     if (table === "journal") return this.#journalChunk(key);
     const row = this.#byKey.get(table)?.get(key);
-    if (row !== undefined) return this.#checked(table as KeyValueTable, key, row);
-    // A search that a damaged key has misdirected ends next to that key. The check makes a miss ten times slower, so it is
-    // limited to objects, whose key filter handles most misses.
-    if (table === "objects")
-      for (const adjacent of this.#statement(ADJACENT_OBJECTS).all(key, key))
-        this.#checked(table, keyOf(adjacent), adjacent);
-    return undefined;
-  }
-
-  /** Returns up to `limit` keys of verified rows, in SQLite's order. Only an empty result marks the end of the table. */
-  objectKeysAfter(after: string, limit: number): string[] {
-    const keys: string[] = [];
-    let bytes = 0;
-    for (const row of this.#statement(OBJECTS_AFTER).iterate(after, Math.min(limit, SLICE_ROWS))) {
-      const key = keyOf(row);
-      keys.push(key);
-      bytes += this.#checked("objects", key, row).length;
-      if (bytes >= SLICE_BYTES) break;
-    }
-    return keys;
+    return row === undefined ? undefined : this.#checked(table as KeyValueTable, key, row);
   }
 
   invocationByNumber(number: number): Uint8Array | undefined {

@@ -408,7 +408,3 @@ export class StoreWriter {
     return Number(this.#statement(sql).run(...parameters).changes);
   }
 }
-
-export function columnOfKey(table: StoreTable): "id" | "key" {
-  return table === "invocations" ? "id" : "key";
-}

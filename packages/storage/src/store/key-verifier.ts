@@ -1,0 +1,81 @@
+/**
+ * Verifies that a row is absent, and not hidden by a damaged key. A search that a damaged key has misdirected ends next to that
+ * key, so it suffices to verify both ends of the gap in which the search ended. Journal chunks need no such check, because
+ * their invocation's row lists them.
+ */
+
+import type { StatementSync } from "node:sqlite";
+
+import { blobOf } from "./invocation-rows.ts";
+import { rowChecksum } from "./row-checksum.ts";
+import { storeDamage } from "./store-damage.ts";
+import type { StoreTable } from "./store.ts";
+import { keyOf, selectKey } from "./stored-key.ts";
+
+type KeyedTable = Exclude<StoreTable, "journal">;
+type Row = Readonly<Record<string, unknown>>;
+/** Two adjacent keys. An undefined key is the start or the end of the table. */
+type Gap = { readonly low: string | undefined; readonly high: string | undefined };
+
+/** The number of cached gaps per table. Repeated misses fall into a few gaps, such as the prefixes of unused features. */
+const GAPS_MAX = 32;
+/** The time limit of `keysAfter`, which blocks the engine's thread, in ms. */
+const SLICE_MS = 1;
+
+export class KeyVerifier {
+  readonly #statement: (sql: string) => StatementSync;
+  readonly #path: string;
+  readonly #gaps = new Map<KeyedTable, readonly Gap[]>();
+
+  constructor(statement: (sql: string) => StatementSync, path: string) {
+    this.#statement = statement;
+    this.#path = path;
+  }
+
+  /** Throws `StoreCorruptError` if a key next to `key` is damaged. */
+  verifyGap(table: KeyedTable, key: string): void {
+    const gaps = this.#gaps.get(table) ?? [];
+    for (const { low, high } of gaps)
+      if ((low === undefined || low < key) && (high === undefined || key < high)) return;
+    const [low, high] = (["<", ">="] as const).map((operator) => {
+      const row = this.#statement(selectFrom(table, operator)).get(key);
+      return row && this.#verifiedKey(table, row);
+    });
+    this.#gaps.set(table, [{ low, high }, ...gaps.slice(0, GAPS_MAX - 1)]);
+  }
+
+  /** Call this after a commit, which may have inserted rows into the cached gaps. */
+  clearCache(): void {
+    this.#gaps.clear();
+  }
+
+  /** Returns up to `limit` verified keys, in SQLite's order. Only an empty result marks the end of the table. */
+  keysAfter(table: KeyedTable, after: string, limit: number): string[] {
+    this.verifyGap(table, `${after}\0`);
+    const keys: string[] = [];
+    const deadline = performance.now() + SLICE_MS;
+    for (const row of this.#statement(selectFrom(table, ">")).iterate(after))
+      if (keys.push(this.#verifiedKey(table, row)) >= limit || performance.now() >= deadline) break;
+    return keys;
+  }
+
+  #verifiedKey(table: KeyedTable, row: Row): string {
+    const key = keyOf(row);
+    if (table === "invocations") {
+      if (row["is_intact"] === 1) return key;
+      throw storeDamage(this.#path, { table, key }, "it does not match its index entry");
+    }
+    if (row["checksum"] === rowChecksum(table, key, blobOf(row["value"]))) return key;
+    throw storeDamage(this.#path, { table, key }, "it does not match its checksum");
+  }
+}
+
+/** An invocation's ID is in both the index and the row. Comparing the two is cheaper than computing the checksum. */
+function selectFrom(table: KeyedTable, operator: "<" | ">" | ">="): string {
+  const [column, evidence] =
+    table === "invocations"
+      ? ["id", "id IS (SELECT id FROM main.invocations WHERE number = entry.number) AS is_intact"]
+      : ["key", "value, checksum"];
+  return `SELECT ${selectKey(column)}, ${evidence} FROM main.${table} AS entry
+    WHERE ${column} ${operator} ? ORDER BY ${column} ${operator === "<" ? "DESC" : "ASC"}`;
+}
