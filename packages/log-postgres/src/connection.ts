@@ -267,7 +267,13 @@ async function isDirect(client: Client): Promise<boolean> {
 
 /** Rejects if this database cannot currently make writes durable. */
 async function requireWrites(client: Client): Promise<void> {
-  const [mode] = await within(CONNECT_MS, ask(client, "SHOW transaction_read_only", []));
+  const [mode] = await within(CONNECT_MS, ask(client, "SHOW transaction_read_only", [])).catch(
+    (error: unknown) => {
+      // PgBouncer uses this code for all errors. It has accepted the login, so the error concerns its connection to the database.
+      if (codeOf(error) !== "08P01") throw error;
+      throw new UnavailableError((error as Error).message, { cause: error });
+    },
+  );
   if (mode?.[0] === "on") throw new ReadOnlyError(TAKES_NO_WRITES);
   for (let waitedMs = 0; ; waitedMs += STUCK_MS) {
     const [isStuck] = await within(CONNECT_MS, ask(client, IS_STUCK, [])).catch((error: unknown) => {

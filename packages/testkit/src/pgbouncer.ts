@@ -26,7 +26,7 @@ export class PgBouncer {
   }
 
   /** `sessions` is the number of server sessions per database that the clients share. */
-  static async start(serverPort: number, sessions = 1): Promise<PgBouncer> {
+  static async start(serverPort: number, sessions = 1, password?: string): Promise<PgBouncer> {
     // PgBouncer cannot run as root, and another user cannot access a private TMPDIR.
     const user = unprivilegedUser();
     const folder = new TemporaryDirectory(user === undefined ? undefined : "/tmp");
@@ -38,11 +38,14 @@ export class PgBouncer {
       "listen_addr = 127.0.0.1",
       `listen_port = ${port}`,
       "unix_socket_dir =",
-      "auth_type = any",
+      ...(password === undefined
+        ? ["auth_type = any"]
+        : ["auth_type = scram-sha-256", `auth_file = ${folder.file("users")}`]),
       "pool_mode = transaction",
       `default_pool_size = ${sessions}`,
     ];
     writeFileSync(folder.file("pgbouncer.ini"), `${settings.join("\n")}\n`);
+    if (password !== undefined) writeFileSync(folder.file("users"), `"postgres" "${password}"\n`);
     chmodSync(folder.path, 0o755);
     const [command, ...args] = [
       ...(user === undefined

@@ -4,6 +4,7 @@ import { createServer } from "node:net";
 import { test } from "node:test";
 
 import type { HoldfastError } from "@holdfast/protocol";
+import { PgBouncer, pgBouncerProgram } from "@holdfast/testkit";
 
 import { hintOn, isUnreachable, LogUnreachableError, openEntries } from "./shared-log-system.ts";
 
@@ -52,3 +53,19 @@ test("a backend that closes, ignores or rejects connections is unreachable", asy
     ),
   );
 });
+
+test(
+  "a wrong password for PgBouncer is a configuration error",
+  { skip: pgBouncerProgram() === undefined && "apt-get install pgbouncer" },
+  async (t) => {
+    const database = createServer((socket) => socket.destroy()).listen(0, "127.0.0.1");
+    t.after(() => database.close());
+    await once(database, "listening");
+    const pooler = await PgBouncer.start(database.address().port, 1, "correct");
+    t.after(() => pooler.stop());
+    await assert.rejects(openEntries(pooler.url("postgres://postgres:wrong@127.0.0.1/log")), {
+      code: "config-invalid",
+      hint: /password/,
+    });
+  },
+);

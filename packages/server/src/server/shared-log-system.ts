@@ -57,8 +57,7 @@ const UNREACHABLE: ReadonlySet<unknown> = new Set(
     network: ["EHOSTUNREACH", "EHOSTDOWN", "ENETUNREACH", "ENETDOWN", "ENETRESET", "ENOTFOUND", "EAI_AGAIN"],
     postgresShutdown: ["57P01", "57P02", "57P03", "57P05"],
     postgresBusy: ["53300", "55P03", "57014"],
-    // PgBouncer reports all of its errors as 08P01, so a rejected login cannot be distinguished from an outage.
-    postgresConnection: ["08000", "08001", "08003", "08006", "08P01"],
+    postgresConnection: ["08000", "08001", "08003", "08006"],
     mysql: ["PROTOCOL_CONNECTION_LOST", "PROTOCOL_SEQUENCE_TIMEOUT"],
     nats: ["TimeoutError", "NoResponders", "ClosedConnectionError", 10_008],
   }).flat(),
