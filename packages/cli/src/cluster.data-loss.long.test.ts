@@ -1,7 +1,9 @@
 /** Tests what a running leader does when an operator removes data from its shared log. */
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { after, before, describe, it } from "node:test";
 
 import { object } from "@holdfast/sdk";
@@ -87,6 +89,37 @@ for (const { name, skip, start: startBackend } of LOG_BACKENDS)
       await leader.stop();
       assert.equal(await add(await start("stopped", "empty")), 2);
     });
+
+    if (name === "PostgreSQL")
+      it("a leader that stops before it can repair its log recovers from its data directory", async (t) => {
+        const readOnlyBucket = createServer((request, response) => {
+          request.resume();
+          if (request.method === "GET") response.end("<ListBucketResult></ListBucketResult>");
+          else response.writeHead(403).end();
+        }).listen(0, "127.0.0.1");
+        t.after(() => readOnlyBucket.close());
+        await once(readOnlyBucket, "listening");
+        const leader = opened.use(
+          await EngineProcess.start({
+            data: folder.file("unrepaired-first"),
+            settings: {
+              "log.url": backend.url("unrepaired"),
+              "cluster.checkpoints": "s3://bucket/checkpoints",
+              "backup.endpoint": `http://127.0.0.1:${readOnlyBucket.address().port}`,
+            },
+            environment: { AWS_ACCESS_KEY_ID: "test", AWS_SECRET_ACCESS_KEY: "test" },
+          }),
+        );
+        await leader.register(handlers.url);
+        assert.equal(await add(leader), 1);
+        await backend.removeEntries("unrepaired", "one");
+        await leader.stop();
+        assert.match(leader.output, /has saved the state/);
+        const restarted = await start("unrepaired", "first");
+        assert.equal(await add(restarted), 2);
+        await restarted.stop();
+        assert.equal(await add(await start("unrepaired", "empty")), 3);
+      });
 
     it("a leader that cannot repair its log reports a problem, and its backup has all work", async () => {
       const leader = await startUsed("taken");

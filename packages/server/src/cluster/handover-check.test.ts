@@ -23,7 +23,15 @@ async function riskOf(findCheckpoint: () => Promise<number>): Promise<string | u
     },
   };
   const repair = new LogRepair({ clock, entries, log: { verify: async () => 0 }, values: new Map() });
-  return (await checkBeforeHandover(clock, repair, () => repair.checkNow(findCheckpoint), false))?.code;
+  return (
+    await checkBeforeHandover(
+      clock,
+      repair,
+      () => repair.checkNow(findCheckpoint),
+      false,
+      async () => {},
+    )
+  )?.code;
 }
 
 it("a handover is safe only if the check finishes and finds no loss", async () => {

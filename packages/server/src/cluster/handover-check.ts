@@ -8,6 +8,8 @@ import type { Clock } from "../base/clock.ts";
 const [CHECK_MS, URGENT_CHECK_MS] = [10_000, 3_000];
 /** How long a handover waits for a repair, and the polling interval, in ms. */
 const [REPAIR_MS, POLL_MS] = [15_000, 100];
+/** The timeout of the local checkpoint, in ms. */
+const SAVE_MS = 5_000;
 
 /** The reason why the next leader might lack acknowledged work. */
 export type HandoverRisk = { readonly code: "incomplete" | "unverified"; readonly message: string };
@@ -18,21 +20,33 @@ export async function checkBeforeHandover(
   repair: { readonly isIncomplete: boolean },
   check: () => Promise<void>,
   isUrgent: boolean,
+  saveLocally: () => Promise<void>,
 ): Promise<HandoverRisk | undefined> {
-  const timeout = Promise.withResolvers<string>();
-  const cancel = clock.after(isUrgent ? URGENT_CHECK_MS : CHECK_MS, () =>
-    timeout.resolve("the check timed out"),
-  );
-  const failure = await Promise.race([check().then(() => undefined, reasonOf), timeout.promise]);
-  cancel();
+  const failure = await failureOf(clock, isUrgent ? URGENT_CHECK_MS : CHECK_MS, check);
   const deadline = clock.elapsed() + REPAIR_MS;
   while (repair.isIncomplete && clock.elapsed() < deadline)
     await new Promise<void>((resolve) => void clock.after(POLL_MS, resolve));
-  if (repair.isIncomplete)
-    return { code: "incomplete", message: "The shared log is incomplete, and has not been repaired yet" };
+  if (repair.isIncomplete) {
+    // The missing entries can be newer than the local checkpoint. Their work is then only in memory.
+    const unsaved = await failureOf(clock, SAVE_MS, saveLocally);
+    const recovery =
+      unsaved === undefined
+        ? "This server has saved the state in its data directory. If it stops, fix the cause of the failed repair, and start it before the other servers"
+        : `This server could not save the state in its data directory: ${unsaved}. If it stops, you may have to restore a backup`;
+    return {
+      code: "incomplete",
+      message: `The shared log is incomplete, and has not been repaired yet. ${recovery}`,
+    };
+  }
   if (failure === undefined) return undefined;
   return {
     code: "unverified",
     message: `The leader cannot verify that the shared log is complete: ${failure}`,
   };
+}
+
+function failureOf(clock: Clock, ms: number, operation: () => Promise<void>): Promise<string | undefined> {
+  const timeout = Promise.withResolvers<string>();
+  const cancel = clock.after(ms, () => timeout.resolve("the operation timed out"));
+  return Promise.race([operation().then(() => undefined, reasonOf), timeout.promise]).finally(cancel);
 }

@@ -530,7 +530,7 @@ class ClusterServer implements ClusterAccess {
     const { log } = this.#member;
     if (repair === undefined || log === undefined) return undefined;
     const check = (): Promise<void> => repair.checkNow(() => this.#checkpoints.findNewest(log));
-    return checkBeforeHandover(systemClock, repair, check, isUrgent);
+    return checkBeforeHandover(systemClock, repair, check, isUrgent, async () => this.engine.checkpoint());
   }
 
   info(): ClusterInfo {
