@@ -156,6 +156,18 @@ export function restoredDatabaseContract(kind) {
       assert.deepEqual(await ledger(), [5]);
     });
 
+    it("pauses the second of two transactions that share a key, instead of skipping it", async (t) => {
+      const { db, book, ledger, outcome } = await openShop(t, server);
+      const transfer = (key) =>
+        outcome(async (ctx) => {
+          await transaction(ctx, db, "debit", (tx) => book(tx, 1), { deduplicate });
+          await transaction(ctx, db, "credit", (tx) => book(tx, 2), { deduplicate: { ...deduplicate, key } });
+        });
+      assert.match(await transfer(deduplicate.key), /^paused: .*its own key/);
+      await transfer("credit");
+      assert.deepEqual(await ledger(), [1, 2]);
+    });
+
     it("separates keys, and ignores and deletes expired commits", async (t) => {
       const { db, pool, run, book, ledger, outcome } = await openShop(t, server);
       const pay = (name, cents, database = db, options = { deduplicate: { ...deduplicate, key: name } }) =>
