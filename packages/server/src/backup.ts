@@ -10,6 +10,7 @@ export {
   DirectoryDamagedError,
   DirectoryNotEmptyError,
   type PackedBackup,
+  readManifest,
   restoreBackup,
   unpackBackup,
 } from "@holdfast/storage/backup";

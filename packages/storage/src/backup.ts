@@ -7,6 +7,7 @@ export {
   packBackup,
   type PackedBackup,
   partitionFileName,
+  readManifest,
   unpackBackup,
 } from "./backup/archive.ts";
 export { DirectoryMovedError, forgetMoved, hasMoved, noteMoved, requireNotMoved } from "./moved-directory.ts";

@@ -33,16 +33,23 @@ export const restore: Command = defineCommand({
   async run({ args, out, environment }) {
     const [source = "", target = ""] = args;
     const directory = resolve(environment.directory, target);
+    const warnings: string[] = [];
     try {
-      const { name, contents } = await openBackup(source, environment);
+      const { name, contents } = await openBackup(source, environment, (message) => {
+        warnings.push(message);
+      });
+      out.warnings(warnings);
       const { time, position, version, bytes } = await restoreBackup(contents, directory, {
         onManifest: (manifest) => out.note(`Restoring ${shownBytes(manifest.bytes)} from ${shownLine(name)}`),
         onNotice: (message) => out.note(shownLine(message)),
       });
-      out.result({ directory, backup: name, time, position, version, bytes }, () => {
-        out.print(`${shownLine(directory)} contains everything acknowledged up to ${shownLine(time)}.`);
-        out.note("Steps recorded after that time will run again when a server starts on this directory.");
-      });
+      out.result(
+        { directory, backup: name, time, position, version, bytes, ...(warnings.length > 0 && { warnings }) },
+        () => {
+          out.print(`${shownLine(directory)} contains everything acknowledged up to ${shownLine(time)}.`);
+          out.note("Steps recorded after that time will run again when a server starts on this directory.");
+        },
+      );
     } catch (error) {
       throw backupFailure(error, directory);
     }

@@ -6,27 +6,38 @@ import { backupBucket, BackupDirectory, isS3Address, type BackupPlace } from "@h
 import { CliError } from "../cli-error.ts";
 import type { Environment } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
+import { checkInstallations } from "./backup-installations.ts";
 
 export type OpenedBackup = { readonly name: string; readonly contents: AsyncIterable<Uint8Array> };
+type Warn = (message: string) => void;
 
-/** Opens the backup at `source`, or the newest backup if `source` is a directory or a bucket prefix. */
-export async function openBackup(source: string, environment: Environment): Promise<OpenedBackup> {
+/** Opens the backup at `source`, or the newest backup if `source` is a directory or a bucket prefix. `warn` enables `checkInstallations`. */
+export async function openBackup(
+  source: string,
+  environment: Environment,
+  warn?: Warn,
+): Promise<OpenedBackup> {
   if (source === "-") return { name: "stdin", contents: environment.stdin as AsyncIterable<Buffer> };
   if (isS3Address(source)) {
     const [, parent = source, name] = /^(.*)\/([^/]*\.tar)$/.exec(source) ?? [];
     const place = backupBucket(parent, { environment: environment.variables });
-    return name === undefined ? newest(place, source) : { name: source, contents: await place.read(name) };
+    return name === undefined
+      ? newest(place, source, warn)
+      : { name: source, contents: await place.read(name) };
   }
   const path = resolve(environment.directory, source);
   const found = statSync(path, { throwIfNoEntry: false });
   if (found === undefined) throw notFound(`File not found: ${path}`);
-  if (found.isDirectory()) return newest(new BackupDirectory(path), path);
+  if (found.isDirectory()) return newest(new BackupDirectory(path), path, warn);
   return { name: path, contents: createReadStream(path) as AsyncIterable<Buffer> };
 }
 
-async function newest(place: BackupPlace, address: string): Promise<OpenedBackup> {
-  const name = (await place.list()).at(-1);
+async function newest(place: BackupPlace, address: string, warn?: Warn): Promise<OpenedBackup> {
+  const names = await place.list();
+  const name = names.at(-1);
   if (name === undefined) throw notFound(`No backup found in ${address}`);
+  const warning = warn && (await checkInstallations(place, names));
+  if (warning !== undefined) warn?.(warning);
   return { name: `${address.replace(/\/+$/, "")}/${name}`, contents: await place.read(name) };
 }
 

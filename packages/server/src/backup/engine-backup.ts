@@ -16,6 +16,8 @@ export type BackupOptions = {
   readonly keyPath?: string | undefined;
   /** The maximum rate of reading from the store, in bytes per second. The limit leaves disk and CPU capacity for the engine. */
   readonly rateMax: number;
+  /** See `BackupManifest`. */
+  readonly installation?: string | undefined;
 };
 
 export type BackedUp = { readonly store: CheckpointStore; checkpoint(): Promise<void> };
@@ -26,7 +28,7 @@ export type BackedUp = { readonly store: CheckpointStore; checkpoint(): Promise<
  */
 export async function backUp(
   engine: BackedUp,
-  { keyPath, rateMax }: BackupOptions,
+  { keyPath, rateMax, installation }: BackupOptions,
 ): Promise<PackedBackup & { readonly position: number }> {
   const key = keyFiles(keyPath);
   // Take the timestamp before the checkpoint, so that the backup contains everything acknowledged up to that time.
@@ -37,7 +39,8 @@ export async function backUp(
     ...key,
     { name: "checkpoint.db", bytes, contents: paced(copy.contents, rateMax), sha256: copy.sha256 },
   ];
-  return { ...packBackup({ version: packageJson.version, time, position }, files, copy.close), position };
+  const manifest = { version: packageJson.version, time, position, installation };
+  return { ...packBackup(manifest, files, copy.close), position };
 }
 
 export function keyFiles(keyPath: string | undefined): BackupFile[] {

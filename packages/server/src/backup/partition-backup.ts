@@ -84,7 +84,7 @@ export class PartitionBackups {
     });
   }
 
-  async make({ keyPath, rateMax }: BackupOptions): Promise<PackedBackup> {
+  async make({ keyPath, rateMax, installation }: BackupOptions): Promise<PackedBackup> {
     const id = randomUUID();
     const { partition: _partition, ...layout } = this.#calls.placement;
     let stopRenewing: (() => void) | undefined;
@@ -107,7 +107,7 @@ export class PartitionBackups {
       const position = Math.max(...copies.map(({ appliedPosition }) => appliedPosition));
       renewLater();
       return packBackup(
-        { version: packageJson.version, time, position, layout },
+        { version: packageJson.version, time, position, layout, installation },
         [...keyFiles(keyPath), ...stores],
         end,
       );

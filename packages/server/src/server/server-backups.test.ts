@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
-import { readdirSync, writeFileSync } from "node:fs";
+import { createReadStream, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
+import { readManifest } from "@holdfast/storage/backup";
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
 import { loadConfig, startServer } from "../index.ts";
@@ -22,6 +23,7 @@ test("a server recognizes its own backup after a restart, and keeps other backup
     );
   }
   const [first, ...own] = readdirSync(location).toSorted();
+  assert.ok((await readManifest(createReadStream(join(location, own[0])))).installation);
   assert.equal(first, other);
   assert.match(own.join(), /^holdfast-\d{8}T\d{6}Z\.tar$/);
 });

@@ -44,14 +44,15 @@ export class ServerBackups {
     if (address === "" || (partitions?.placement.partition ?? COORDINATOR) !== COORDINATOR) return;
     const { signal } = this.#closing;
     const place = backupPlace(address, { endpoint, region, environment: process.env, signal });
+    const getOwner = (): string => fencingId ?? directoryOwner(values.data);
     this.#scheduled = new ScheduledBackups({
       clock,
       place,
       address,
       intervalMs: values["backup.interval"],
       keep: values["backup.keep"],
-      owned: ownedBackups(engine, () => fencingId ?? directoryOwner(values.data)),
-      make: () => this.make(),
+      owned: ownedBackups(engine, getOwner),
+      make: () => this.make(getOwner()),
     });
   }
 
@@ -59,12 +60,12 @@ export class ServerBackups {
    * Creates a backup. If another backup is in progress, rejects instead of waiting, because the reader of that backup might
    * have stalled.
    */
-  async make(): Promise<PackedBackup> {
+  async make(installation?: string): Promise<PackedBackup> {
     if (this.#isMaking)
       throw new HoldfastError("backup-unavailable", { reason: "another backup is in progress" });
     this.#isMaking = true;
     try {
-      const options = { keyPath: this.#keyPath, rateMax: this.#values["backup.rateMax"] };
+      const options = { keyPath: this.#keyPath, rateMax: this.#values["backup.rateMax"], installation };
       const backup = await (this.#partitions?.make(options) ?? backUp(this.#engine, options));
       const dispose = async (): Promise<void> => {
         await backup[Symbol.asyncDispose]();

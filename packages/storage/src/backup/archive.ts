@@ -46,6 +46,8 @@ export type BackupManifest = {
   readonly bytes: number;
   /** Set if the data has several partitions. */
   readonly layout?: Layout;
+  /** Identifies the data directory or shared log that scheduled the backup. Absent in a manual backup. */
+  readonly installation?: string | undefined;
 };
 
 /** Returns the name under which a backup stores a file of a partition. */
@@ -148,10 +150,7 @@ export async function unpackBackup(
 ): Promise<BackupManifest> {
   const reader = new Reader(stream);
   const hashes = new Map<string, string>();
-  const head = await entryOf(reader);
-  if (head?.name !== MANIFEST_FILE) throw new BackupDamagedError("The file is not a Holdfast backup");
-  const text = await textOf(reader, head, hashes);
-  const manifest = manifestOf(text);
+  const manifest = await takeManifest(reader, hashes);
   sink.onManifest(manifest);
   for (;;) {
     const entry = await entryOf(reader);
@@ -174,6 +173,18 @@ export async function unpackBackup(
     write(undefined);
     await finish(reader, entry, hash, hashes);
   }
+}
+
+/** Reads only the manifest, without verifying its hash, and closes the stream. */
+export async function readManifest(stream: AsyncIterable<Uint8Array>): Promise<BackupManifest> {
+  const reader = new Reader(stream);
+  return takeManifest(reader, new Map()).finally(() => reader.close());
+}
+
+async function takeManifest(reader: Reader, hashes: Map<string, string>): Promise<BackupManifest> {
+  const head = await entryOf(reader);
+  if (head?.name !== MANIFEST_FILE) throw new BackupDamagedError("The file is not a Holdfast backup");
+  return manifestOf(await textOf(reader, head, hashes));
 }
 
 async function entryOf(reader: Reader): Promise<TarEntry | undefined> {
@@ -255,6 +266,10 @@ class Reader {
       missing -= piece.length;
       if (piece.length > 0) give(piece);
     }
+  }
+
+  async close(): Promise<void> {
+    await this.#pieces.return?.();
   }
 
   async take(bytes: number): Promise<Uint8Array> {
